@@ -6,6 +6,9 @@
 #include "atoll/store/v1/status.msg.h"
 #include "storage.h"
 
+/* A file system that refuses writes may still count a few blocks as free. */
+enum { FULL_BELOW_BYTES = 1 << 20 };
+
 enum { RECENT_TASKS = 32 };
 #define PUSH_PERIOD (10 * ATL_SECOND)
 #define PUSH_SOON   (100 * ATL_MS)
@@ -51,6 +54,8 @@ static void collect_status(struct storage_job *job)
         pb_store_storage_status_set_shared(status, storage->shared);
         pb_store_storage_status_set_disk(status, usage.used_bytes);
         pb_store_storage_status_set_maxdisk(status, usage.total_bytes);
+        pb_store_storage_status_set_full(status,
+                                         usage.total_bytes > 0 && usage.avail_bytes < FULL_BELOW_BYTES);
         push->storage[push->n_storage++] = status;
     }
 }

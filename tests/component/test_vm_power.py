@@ -10,6 +10,7 @@ import unittest
 from typing import Any
 
 import support_path  # noqa: F401
+from support.boot_sectors import WRITER
 from support.namespaces import isolate
 from support.paths import binary
 from support.vm_node import NODE
@@ -17,8 +18,6 @@ from support.wait import wait_for
 from test_vm import OneNode
 
 MASK = "*" * 10
-# A boot sector that writes itself to cylinder 100 of its disk and halts. It ignores the power button.
-WRITER = bytes.fromhex("31c0 8ec0 bb007c b80103 b90164 ba8000 cd13 f4 ebfd").ljust(510, b"\0") + b"\x55\xaa"
 
 
 class Power(OneNode):

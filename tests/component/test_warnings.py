@@ -12,6 +12,7 @@ from typing import Any
 import support_path  # noqa: F401
 from support import inbox
 from support.backup_store import StoreClient
+from support.boot_sectors import WRITER
 from support.deploy import guests
 from support.host import HostEnv
 from support.node import NodeEnv
@@ -274,6 +275,23 @@ class Faults(unittest.TestCase):
             env.run(*mount)
         self.assertRegex(found["text"], r"is inactive: .*/srv/data.* These guests wait for it: 100, 103\.$")
         self.assertEqual((found["severity"], find_texts(env, "storage")), ("error", {}))
+
+    def test_a_vm_that_a_full_storage_pauses_is_reported(self) -> None:
+        env, rest = self.env, self.env.rest
+        env.run("sh", "-c", "mkdir /srv/brim && mount -t tmpfs -o size=4M none /srv/brim")
+        self.addCleanup(env.run, "umount", "-l", "/srv/brim")
+        rest.post("/storage", storage="brim", type="dir", path="/srv/brim", content="images")
+        self.addCleanup(rest.delete, "/storage/brim")
+        self.make_vm(100, name="shop", virtio0="brim:0.125,format=raw,cache=writeback")
+        env.run("python3", "-c", f"open('/srv/brim/images/100/vm-100-disk-0.raw', 'r+b').write({WRITER!r})")
+        env.run("sh", "-c", "cat /dev/zero >/srv/brim/filler; true")
+        rest.wait(rest.post(env.path("qemu", 100, "status", "start")))
+        try:
+            wait_for("the pause", 120, lambda: rest.get("/cluster/resources", type="vm")[0]["status"] == "io-error", 1)
+            self.assertRegex(find_texts(env, "guest")["100"], r"^VM 100 \(shop\) of node .* is paused")
+        finally:
+            rest.wait(rest.post(env.path("qemu", 100, "status", "stop")))
+        wait_for("the end of the warning", 60, lambda: not find_texts(env, "guest"), 1)
 
     def test_a_storage_that_is_read_only_or_disabled_under_a_guest(self) -> None:
         env, rest = self.env, self.env.rest

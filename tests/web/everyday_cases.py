@@ -65,6 +65,24 @@ class Everyday(FormCase):
         page.find("tr:has([href='/storage/unplugged']):has(.bad)", "No such file")
         page.inspect("storage-list")
 
+    def test_a_full_storage_is_marked_everywhere(self) -> None:
+        page, env = self.page, self.env
+        folder = os.path.join(env.folder, "brim")
+        env.run("sh", "-c", f"mkdir {folder} && mount -t tmpfs -o size=8M none {folder}")
+        self.addCleanup(env.run, "umount", "-l", folder)
+        env.rest.post("/storage", storage="brim", type="dir", path=folder, content="iso")
+        self.addCleanup(env.rest.delete, "/storage/brim")
+        env.run("fallocate", "-l", "8M", f"{folder}/filler")
+        page.go("/storage")
+        page.find("tr:has([href='/storage/brim']) .bad", "Full")
+        page.find("[href^='/storage/brim?node='] .badge.bad", "Full")
+        page.inspect("storage-full-list")
+        page.go("/storage/brim")
+        page.find("td .badge.bad", "Full")
+        page.inspect("storage-full")
+        env.run("rm", f"{folder}/filler")
+        page.gone(".badge.bad")
+
     def test_a_backup_job_has_a_name_that_says_what_it_does(self) -> None:
         page, rest = self.page, self.env.rest
         rest.post("/storage", storage="safe", type="dir", path=os.path.join(self.env.folder, "safe"), content="backup")

@@ -84,6 +84,13 @@ static const struct node_check node_firewall_suspended = {
     .remedy = "Correct the rules, and run 'atoll firewall suspend --suspended 0' on the node.",
 };
 
+static const struct node_check node_guest_paused = {
+    .code = "guest-paused",
+    .kind = "guest",
+    .text = "VM {1} ({2}) of node {node} is paused, because its storage is full or has failed.",
+    .remedy = "Free space or repair the storage, and run 'atoll vm resume {1}'.",
+};
+
 static const struct node_check node_hosts_old_address = {
     .code = "hosts-old-address",
     .kind = "hostname",

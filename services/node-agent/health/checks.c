@@ -181,6 +181,24 @@ static enum atl_code check_memory(struct atl_oneshot *call, struct node_checks *
     return ATL_OK;
 }
 
+static enum atl_code check_paused_guests(struct atl_oneshot *call, struct node_checks *checks,
+                                         struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    ATL_TRY(node_read_resources(call, "vm", &guests, err));
+    for (size_t i = 0; i < guests->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = guests->entry[i];
+        if (!atl_text_is(row->node, call->node) || !atl_text_is(row->status, "io-error"))
+            continue;
+        const char *vmid = atl_arena_format(call->arena, "%" PRIu32, row->vmid);
+        node_add_finding(&checks->own, &(struct node_finding){.check = &node_guest_paused,
+                                                              .subject = vmid,
+                                                              .words = {vmid, row->name ?: vmid},
+                                                              .is_error = true});
+    }
+    return ATL_OK;
+}
+
 static enum atl_code check_certificate(struct atl_oneshot *call, struct node_checks *checks,
                                        struct atl_error *err)
 {
@@ -368,6 +386,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {.kind = "service", .run = check_services},
         {.kind = "quorum", .run = check_cluster},
         {.kind = "storage", .run = check_storages},
+        {.kind = "guest", .run = check_paused_guests},
         {.kind = "store", .run = node_check_stores},
         {.kind = "watchdog", .run = node_check_watchdog},
         {.kind = "kvm", .run = node_check_kvm},

@@ -49,7 +49,7 @@ export function totalUsage(resources: Resource[]): Record<'cpu' | 'memory' | 'st
 }
 
 export type Trouble =
-    'nodeDown' | 'memoryFull' | 'storageFull' | 'storageDown' | 'haError' | 'ioError' | 'hung';
+    'nodeDown' | 'memoryFull' | 'storageFull' | 'noRoom' | 'storageDown' | 'haError' | 'ioError' | 'hung';
 
 /** Uses the thresholds of the nodes' checks, but needs no privilege for their warnings, and does not wait for them. */
 export function isFull(kind: 'memory' | 'storage', used: number): boolean {
@@ -68,6 +68,7 @@ function troubleOf(resource: Resource, online: Set<string>): Trouble | undefined
     }
     if (resource.type !== 'storage' || !online.has(resource.node)) return undefined;
     if (resource.status !== 'available') return 'storageDown';
+    if (resource.full) return 'noRoom';
     return isFull('storage', share(resource.disk, resource.maxdisk)) ? 'storageFull' : undefined;
 }
 

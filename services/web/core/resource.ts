@@ -49,6 +49,8 @@ export interface Resource {
     plugintype?: string;
     content?: string;
     shared?: number;
+    /** The storage has no free space. Reserved blocks may keep `disk` below `maxdisk`. */
+    full?: number;
 }
 
 export interface Guest extends Resource {

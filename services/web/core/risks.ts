@@ -167,7 +167,8 @@ export function isWarnedOf({ kind, values }: Risk, warnings: Api['GET /cluster/w
     const ids = warnings.map(({ id }) => id);
     if (kind === 'memoryFull') return ids.includes(`memory/${values.node}`);
     if (kind === 'storageDown') return ids.includes(`storage/${values.node}/${values.name}@inactive`);
-    if (kind === 'storageFull')
+    if (kind === 'ioError') return ids.includes(`guest/${values.node}/${values.vmid}`);
+    if (kind === 'storageFull' || kind === 'noRoom')
         return (
             ids.includes(`storage/${values.name}`) || ids.includes(`storage/${values.node}/${values.name}`)
         );
@@ -181,6 +182,7 @@ export function placeOfWarning({
     values = [],
 }: Api['GET /cluster/warnings']['out'][number]): string {
     if (kind === 'memory' && node) return placeOfLargestGuests(node);
+    if (kind === 'guest') return `/guest/${values[0]}`;
     if (kind === 'fleet') return `/fleets/${values[0]}`;
     const tab = {
         certificate: 'certificates',
@@ -211,7 +213,7 @@ export function placeOfWarning({
 export function findRisks(resources: Resource[], facts: ClusterFacts): Risk[] {
     const troubles = findTrouble(resources).map(({ resource, trouble }) => ({
         kind: trouble,
-        values: { name: resource.name, node: resource.node },
+        values: { name: resource.name, node: resource.node, vmid: resource.vmid },
         cure: cureOf(trouble, resource),
         urgent: !trouble.endsWith('Full'),
     }));

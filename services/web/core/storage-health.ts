@@ -4,7 +4,7 @@ import type { Resource } from './resource';
 import { share } from './units';
 
 export interface StorageHealth extends Usage {
-    state: 'unknown' | 'unavailable' | 'full' | 'available';
+    state: 'unknown' | 'unavailable' | 'noRoom' | 'full' | 'available';
     /** The nodes with that state, unless all have it. */
     nodes: string[];
 }
@@ -24,6 +24,8 @@ export function healthOf(copies: Resource[]): StorageHealth {
     });
     const down = copies.filter((copy) => !available.includes(copy));
     if (down.length > 0) return result('unavailable', down);
+    const stuck = available.filter((copy) => copy.full);
+    if (stuck.length > 0) return result('noRoom', stuck);
     const full = available.filter((copy) => isFull('storage', share(copy.disk, copy.maxdisk)));
     if (full.length > 0) return result('full', full);
     return result(copies.length > 0 ? 'available' : 'unknown', copies);

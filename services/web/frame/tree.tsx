@@ -12,7 +12,7 @@ import { FEW_GUESTS, isGuest, placeOf, stateOf, type Guest, type Resource } from
 import { atSite, LOCAL } from '../core/site';
 import { groupResources, type Group, type TreeView } from '../core/tree';
 import { GuestIcons, GuestMarks, MaintenanceMark } from '../ui/guest-marks';
-import { Icon, StateIcon } from '../ui/icon';
+import { FullMark, Icon, StateIcon } from '../ui/icon';
 import { openMenu } from '../ui/menu';
 import { notifyStalePage } from '../ui/notices';
 import { rowHeight, Rows } from '../ui/rows';
@@ -192,6 +192,7 @@ function MemberLine({ group, id, style, link }: LineProps & { id: string }) {
                 {isGuest(resource) ? <GuestIcons guest={resource} /> : <StateIcon resource={resource} />}
                 <span class="ellipsis">{resource.name}</span>
                 {isGuest(resource) && <GuestMarks guest={resource} />}
+                <FullMark resource={resource} />
                 {resource.tags && <TreeTags tags={resource.tags} />}
                 <small>{resource.vmid || (elsewhere && resource.node)}</small>
             </a>

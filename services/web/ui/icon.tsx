@@ -1,5 +1,6 @@
 // The icons, drawn as strokes on a field of 16 by 16.
 import { stateOf, type Resource } from '../core/resource';
+import { t } from '../texts/common';
 
 const PATHS = {
     book: 'M8 4.2C6.5 3 4.2 2.8 2 3.2v9c2.2-.4 4.5-.2 6 1 1.5-1.2 3.8-1.4 6-1v-9c-2.2-.4-4.5-.2-6 1v9',
@@ -92,8 +93,12 @@ export function StateIcon({ resource }: { resource: Resource }) {
         case 'maintenance':
             return <Icon name="wrench" tone="warn" />;
         case 'available':
-            return <Icon name="storage" tone="off" />;
+            return <Icon name="storage" tone={resource.full ? 'bad' : 'off'} />;
         default:
             return <Icon name="warning" tone="bad" />;
     }
+}
+
+export function FullMark({ resource }: { resource: Resource }) {
+    return resource.full ? <span class="mark badge bad">{t('noRoom')}</span> : null;
 }

@@ -10,7 +10,7 @@ import { share } from '../../core/units';
 import { CONTENT_TYPES } from '../../forms/choices';
 import { useFreshApi, type Row } from '../../forms/data';
 import { labelOf, wordFor } from '../../forms/schema';
-import { StateIcon } from '../../ui/icon';
+import { FullMark, StateIcon } from '../../ui/icon';
 import { Note } from '../../ui/note';
 import { Card, Empty, Facts, Head, Meter, Table, Tabs, type Column } from '../../ui/parts';
 import { t as common } from '../../texts/common';
@@ -33,7 +33,11 @@ function Summary({ storage, copies }: { storage: Resource; copies: Resource[] })
     );
     const columns: Column<Resource>[] = [
         { title: common('node'), cell: (copy) => <a href={`/node/${copy.node}`}>{copy.node}</a> },
-        { title: common('status'), cell: (copy) => common.known(copy.status), minor: true },
+        {
+            title: common('status'),
+            cell: (copy) => (copy.full ? <FullMark resource={copy} /> : common.known(copy.status)),
+            minor: true,
+        },
         { title: t('usage'), cell: usage },
     ];
     const edit = may('/storage', 'Datastore.Allocate') && (
@@ -122,6 +126,7 @@ export default function StoragePlace({ params: { storage: name, tab = 'summary' 
                 icon={<StateIcon resource={storage} />}
                 detail={`${common('storage')} · ${storage.node}`}
             >
+                <FullMark resource={storage} />
                 <NodeChooser storage={storage} copies={copies} />
             </Head>
             <Tabs label={name} tabs={tabs} />

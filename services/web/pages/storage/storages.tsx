@@ -25,6 +25,7 @@ const TONES = {
     disabled: 'off',
     unknown: 'off',
     unavailable: 'bad',
+    noRoom: 'bad',
     full: 'warn',
     warning: 'warn',
     available: 'ok',
