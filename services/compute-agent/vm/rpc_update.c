@@ -33,6 +33,7 @@ struct update { /* lives in the arena of the request */
     Atoll__Qemu__V1__Config *set;
     const char *remove;
     const char *revert;
+    const char *defer;
     const char *digest;
     char *set_lock; /* the parameter `lock` */
     bool force;
@@ -94,6 +95,7 @@ static enum atl_code preview_change(struct update *update, struct compute_file *
                                           .set = update->set,
                                           .remove = update->remove,
                                           .revert = update->revert,
+                                          .cold = update->defer,
                                           .lock = update->set_lock,
                                           .running =
                                               compute_vm_state(update->qemu, update->vmid) != COMPUTE_STOPPED,
@@ -228,6 +230,7 @@ static Atoll__Qemu__V1__Work *build_spec(const struct update *update)
     spec->config = update->set;
     spec->remove = atl_arena_copy_text(arena, update->remove);
     spec->revert = atl_arena_copy_text(arena, update->revert);
+    spec->defer = atl_arena_copy_text(arena, update->defer);
     spec->digest = atl_arena_copy_text(arena, update->digest);
     spec->lock = update->set_lock;
     spec->has_force = update->force;
@@ -393,7 +396,8 @@ static void begin_update(const struct update *from)
 static void answer_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const Atoll__Qemu__V1__UpdateConfigRequest *in = (const Atoll__Qemu__V1__UpdateConfigRequest *)input;
-    const struct update update = UPDATE_OF(in, request, user);
+    struct update update = UPDATE_OF(in, request, user);
+    update.defer = in->defer;
     begin_update(&update);
 }
 

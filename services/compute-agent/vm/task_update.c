@@ -628,6 +628,7 @@ enum atl_code compute_vm_task_config(struct atl_task *task, struct atl_error *er
                                         .set = worker.spec->config,
                                         .remove = worker.spec->remove,
                                         .revert = worker.spec->revert,
+                                        .cold = worker.spec->defer,
                                         .lock = worker.spec->lock,
                                         .running = state != COMPUTE_STOPPED,
                                         .regenerate = worker.spec->regenerate,

@@ -20,7 +20,16 @@ import { Parameter } from './parameter';
 import { helpOf, labelOf, schemaOf } from './schema';
 import { hasChanges, useForm, type FormNote, type FormSpec, type FormState } from './use-form';
 
-const NEVER_SHOWN = ['digest', 'delete', 'revert', 'skiplock', 'background_delay', 'tmpfilename', 'append'];
+const NEVER_SHOWN = [
+    'digest',
+    'delete',
+    'revert',
+    'defer',
+    'skiplock',
+    'background_delay',
+    'tmpfilename',
+    'append',
+];
 const FEW_INPUTS = 6;
 
 /** Returns the names of all inputs that apply, beginning with `first`. */

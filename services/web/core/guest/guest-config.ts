@@ -11,7 +11,7 @@ const MACHINE =
 const CLOUD_INIT = /^(ci[a-z]+|sshkeys|ipconfig\d+|nameserver|searchdomain)$/;
 // Parameters of the request, settings of other tabs, and state that Atoll keeps itself.
 const HIDDEN =
-    /^(node|vmid|delete|digest|revert|force|skiplock|background_delay|description|tags|template|lock|meta|parent)$/;
+    /^(node|vmid|delete|digest|revert|defer|force|skiplock|background_delay|description|tags|template|lock|meta|parent)$/;
 
 export function groupOf(type: string, name: string): SettingGroup {
     if (HIDDEN.test(name)) return 'hidden';

@@ -1,6 +1,7 @@
 // The actions on one device of a guest: change the medium, grow, move, attach, detach and delete.
 import { requestGuest } from '../../app/guest-calls';
 import { may } from '../../app/rights';
+import { isAtollAt } from '../../app/sites';
 import { pathOfBridge } from '../../app/vnets';
 import { restoring } from '../../core/form-request';
 import {
@@ -20,7 +21,7 @@ import { storageChoices } from '../../forms/choices';
 import { noteChange, runChange, type Row } from '../../forms/data';
 import { openPanel } from '../../forms/panel';
 import type { FormSpec } from '../../forms/use-form';
-import { confirm } from '../../ui/dialog';
+import { ask, confirm } from '../../ui/dialog';
 import type { MenuItem } from '../../ui/menu';
 import { notify, notifyError } from '../../ui/notices';
 import { t as common } from '../../texts/common';
@@ -95,7 +96,16 @@ async function removeDevice(guest: Guest, config: GuestConfig, name: string, ver
     const text = [unplugs && describeUnplug(name, values[name]), !isUndoable && hardware('noUndo')]
         .filter(Boolean)
         .join(' ');
-    if (text && !(await confirm({ title: `${label}?`, verb, text }))) return;
+    const mayWait = unplugs && guest.type === 'qemu' && isAtollAt(guest.site);
+    const choice = mayWait && { verb: hardware('atNextStart'), otherVerb: verb, harmless: true };
+    const answer = text ? await ask({ title: `${label}?`, verb, text, ...choice }) : new FormData();
+    if (!answer) return;
+    if (mayWait && !answer.has('other')) {
+        const revert = () => void runChange(`${common('undo')} · ${label}`, change(guest, { revert: name }));
+        const removal = change(guest, { delete: name, defer: name });
+        await runChange(`${label} · ${hardware('atNextStart')}`, removal, revert);
+        return;
+    }
     let [before, after, wasUnplugged] = [values, values, false];
     const remove = async () => {
         before = await readConfig(guest);
