@@ -39,6 +39,11 @@ struct atl_file_kind {
 
     /* The kind of its sections in the record of changes. NULL: config-store assigns them to other objects. */
     const char *change;
+    /*
+     * The REST path of one object, if its changes can be undone. PUT changes the object and DELETE removes
+     * it. POST creates it, there or in the parent. With a path for each type: "TYPE=PATH TYPE=PATH".
+     */
+    const char *routes;
 
     /*
      * The readers, as in the methods that show the objects. One of the privileges shows the changes of an

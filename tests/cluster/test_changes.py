@@ -60,14 +60,28 @@ class Changes(unittest.TestCase):
             self.assertEqual(testbed.rest(3).get("/nodes/n2/qemu/100/config")["cores"], 1)
             self.assertEqual(testbed.rest(3).get("/nodes/n2/qemu/100/firewall/rules"), [])
 
-        with self.subTest("a node that lost power fetches several pages"):
+        with self.subTest("a replication job is changed back, and returns after its removal"):
+            job, name = "/cluster/replication/100-0", "replication/100-0"
+            rest.post("/storage", storage="local", type="dir", path="/srv/local", content="images")
+            rest.put("/nodes/n2/qemu/100/config", scsi0="local:0.001,format=qcow2")
+            rest.post("/cluster/replication", id="100-0", type="local", target="n1", schedule="2200-01-01", comment="first")
+            rest.put(job, comment="second", rate=5)
+            rest.post(f"/cluster/changes/{self.record(1, object=name)[0]['id']}/undo")
+            rest.delete(job)
+            wait_for_api("the removal", 120, lambda: rest.get("/cluster/replication") == [])
+            rest.post(f"/cluster/changes/{self.record(1, object=name, deleted=1)[0]['id']}/undo")
+            self.assertEqual([rest.get(job).get(key) for key in ("comment", "rate", "remove_job")], ["first", None, None])
+
+        with self.subTest("a node that lost power fetches several pages, and blanks what the others have blanked"):
             testbed.power_off(3)
             self.comment(1, "while n3 was off")
+            rest.post(f"/cluster/changes/{edit['id']}/blank")
             users = "".join(f"user:u{number}@pve:1:0::::{'x' * 1000}::\n" for number in range(700))
             before = testbed.atoll(2, "store", "show", "user.cfg").stdout
             testbed.atoll(2, "store", "put", "user.cfg", "-", text_in=before + users)
             testbed.power_on(3)
             record = self.agreed_record(1, 2, 3)
+            self.assertEqual([entry["id"] for entry in record if entry.get("blanked")], [edit["id"]])
             self.assertEqual(sum(entry.get("object", "").startswith("user/u") for entry in record), 700)
             self.assertNotIn("gap", [entry["action"] for entry in record])
 

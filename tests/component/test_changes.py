@@ -224,6 +224,8 @@ class Changes(unittest.TestCase):
                 admin.put(f"{vm}/config", **params)
                 self.undo(self.last("guest/130"))
                 self.assertEqual([row for row in admin.get(f"{vm}/pending") if "pending" in row or "delete" in row], [])
+            admin.put(f"{vm}/config", delete="scsi0", defer="scsi0")
+            self.assertIn("needs a restart", self.env.atoll("changes", "undo", self.last("guest/130")["id"]).stderr)
             admin.wait(admin.post(f"{vm}/status/stop"))
 
     def test_firewall_rules_and_containers_are_undone(self) -> None:
@@ -247,6 +249,149 @@ class Changes(unittest.TestCase):
         for name, path in lists.items():
             with self.subTest(name):
                 self.check_rules(name, path, "forward" if name == "vnet/fw" else "in")
+
+    def check_object(self, name: str, path: str, new: dict[str, Any], edit: dict[str, Any]) -> None:
+        """Undoes an edit, a removal, and the creation that this undo is. `new` has the id if the path of POST lacks it."""
+        def read() -> Entry:
+            return {key: value for key, value in self.admin.get(path).items() if key not in ("digest", "next-run")}
+        self.admin.post(path.rsplit("/", 1)[0] if path.rsplit("/", 1)[1] in new.values() else path, **new)
+        created, before = self.last(name), read()
+        self.admin.put(path, **edit)
+        edited = self.last(name)
+        self.assertNotEqual(read(), before)
+        self.assert_refused(created, "was changed again")
+        self.undo(edited)
+        self.assertEqual(read(), before)
+        self.assert_refused(edited, "was changed again")
+
+        self.admin.delete(path)
+        removal = self.changes(name, deleted=1)[0]
+        self.assertEqual((removal["action"], removal["undoable"]), ("delete", 1))
+        self.env.atoll("changes", "undo", removal["id"])
+        self.assertEqual(read(), before)
+        self.assert_refused(removal, "was created again")
+        self.assert_refused(edited, "was deleted")
+        self.undo(self.last(name))
+        self.assertRaises(ApiError, read)
+
+    def test_jobs_and_storages_are_undone(self) -> None:
+        never = {"schedule": "2200-01-01"}
+        self.make_vm(160)
+        self.admin.post("/access/domains", realm="dir", type="ldap", server1="127.0.0.1", base_dn="dc=a", user_attr="uid")
+        objects: list[tuple[str, str, dict[str, Any], dict[str, Any]]] = [
+            ("job/one", "/cluster/backup/one",
+             {"id": "one", "vmid": 160, "exclude-path": ["/a", "/b c"], "prune-backups": "keep-last=2", "comment": "밤 #1",
+              **never},
+             {"enabled": 0, "mode": "stop", "exclude-path": ["/d"], "delete": "comment"}),
+            ("job/two", "/cluster/jobs/restore-test/two", {"id": "two", "all": 1, "storage": "local", **never}, {"timeout": 5}),
+            ("job/three", "/cluster/jobs/realm-sync/three", {"realm": "dir", "scope": "users", **never},
+             {"scope": "both", **never}),
+            ("storage/four", "/storage/four",
+             {"storage": "four", "type": "dir", "path": os.path.join(self.env.folder, "four"), "content": "iso,images"},
+             {"content": "backup", "prune-backups": "keep-last=1"}),
+            ("metric-server/five", "/cluster/metrics/server/five",
+             {"type": "graphite", "server": "127.0.0.1", "port": 9, "disable": 1}, {"server": "127.0.0.1", "port": 10}),
+        ]
+        for name, path, new, edit in objects:
+            with self.subTest(name):
+                self.check_object(name, path, new, edit)
+
+        with self.subTest("the ordinary checks hold, and a secret does not return"):
+            self.admin.put("/storage/local", bwlimit="default=999999")
+            self.assert_refused(self.last("storage/local"), "403.*Datastore.Allocate", self.ann)
+            self.admin.post("/storage", storage="used", type="dir", path=os.path.join(self.env.folder, "used"),
+                            content="images")
+            created = self.last("storage/used")
+            self.make_vm(161, scsi0="used:0.001")
+            self.assert_refused(created, "161")
+            self.admin.post("/storage", storage="share", type="cifs", server="127.0.0.1", share="a", username="u",
+                            password=PASSWORD, disable=1)
+            self.admin.delete("/storage/share")
+            self.assert_refused(self.changes("storage/share", deleted=1)[0], "old value of 'password'")
+
+    def test_options_are_undone(self) -> None:
+        vm = self.make_vm(170)
+        self.admin.post("/cluster/sdn/zones", zone="opt", type="simple")
+        self.admin.post("/cluster/sdn/vnets", vnet="opt", zone="opt")
+        places: list[tuple[str, str, dict[str, Any], dict[str, Any]]] = [
+            ("datacenter/options", "/cluster/options", {"keyboard": "de", "description": "a\nb"},
+             {"next-id": "lower=500", "delete": "keyboard,description"}),
+            ("firewall/cluster", "/cluster/firewall/options", {"policy_out": "ACCEPT"}, {"policy_out": "DROP", "ebtables": 1}),
+            (f"node/{self.env.name}", self.env.path("firewall/options"), {"nosmurfs": 1}, {"delete": "nosmurfs"}),
+            ("guest/170", f"{vm}/firewall/options", {"enable": 1}, {"enable": 0, "policy_in": "ACCEPT"}),
+            ("vnet/opt", "/cluster/sdn/vnets/opt/firewall/options", {"enable": 1}, {"policy_forward": "DROP"})]
+        for name, path, first, second in places:
+            with self.subTest(name):
+                self.admin.put(path, **first)
+                before = self.admin.get(path)
+                self.admin.put(path, **second)
+                entry = self.last(name)
+                self.undo(entry)
+                self.assertEqual({**self.admin.get(path), "digest": ""}, {**before, "digest": ""})
+                self.assert_refused(entry, "was changed again")
+
+    def test_permissions_are_undone_but_grant_only_what_the_caller_could(self) -> None:
+        admin, name = self.admin, "permission/vms/180"
+        self.make_vm(180)
+        for user in ("eve", "joe"):
+            admin.post("/access/users", userid=f"{user}@pve", password=PASSWORD)
+        admin.post("/access/groups", groupid="ops")
+        admin.put("/access/acl", path="/", users="eve@pve", roles="PVEAuditor")
+        eve = Rest(self.env.node.url, self.env.ca)
+        eve.login("eve@pve", PASSWORD)
+        rule = {"path": "/vms/180", "users": "joe@pve", "groups": "ops", "roles": "Administrator,PVEVMUser"}
+        without = admin.get("/access/acl")
+        admin.put("/access/acl", propagate=0, **rule)
+        granted = admin.get("/access/acl")
+        for change in ({"propagate": 1}, {"delete": 1}):
+            admin.put("/access/acl", **rule, **change)
+            self.assert_refused(self.last(name), "403", eve)
+            self.undo(self.last(name))
+            self.assertCountEqual(admin.get("/access/acl"), granted)
+        self.undo(self.last(name))
+        self.assertCountEqual(admin.get("/access/acl"), without)
+        revoked = self.last(name)
+
+        admin.put("/access/acl", path="/vms/180", users="eve@pve", roles="PVEVMAdmin")
+        self.assert_refused(revoked, "403", eve)
+        admin.wait(admin.delete(self.env.path("qemu", 180)))
+        admin.delete("/access/users/joe@pve")
+        admin.post("/access/users", userid="joe@pve")
+        self.assert_refused(revoked, "user/joe@pve was created again")
+        admin.put("/access/acl", path="/vms/180", groups="ops", roles="PVEAuditor")
+        admin.put("/access/acl", path="/vms/180", groups="ops", roles="PVEAuditor", delete=1)
+        revoked = self.last(name)
+        self.make_vm(180)
+        self.assert_refused(revoked, "guest/180 was created again")
+
+    def test_the_disk_of_a_line_that_an_editor_removed_returns(self) -> None:
+        vm = self.make_vm(190, name="edited", scsi0="local:0.001,format=qcow2")
+        file = os.path.join(self.env.node.mount_point, "qemu-server/190.conf")
+        before = {**self.admin.get(f"{vm}/config"), "digest": "", "meta": ""}
+        for script in ("/^scsi0/d", "d"):
+            self.env.run("sed", "-i", script, file)
+            self.undo(self.last("guest/190"))
+            self.assertEqual({**self.admin.get(f"{vm}/config"), "digest": "", "meta": ""}, before)
+        self.env.run("sed", "-i", "/^scsi0/d", file)
+        self.env.run("rm", self.admin.get(self.env.path("storage/local/content", "local:190%2Fvm-190-disk-0.qcow2"))["path"])
+        self.assert_refused(self.last("guest/190"), "vm-190-disk-0.qcow2.* not exist")
+
+    def test_values_that_are_blanked_leave_the_record_and_its_file(self) -> None:
+        vm = self.make_vm(200, self.ann, pool="ann")
+        self.ann.put(f"{vm}/config", description="root pw is swordfish\nTo reset the password: ask Ann")
+        entry = self.last("guest/200")
+        self.assertEqual(values(entry)["description"], (None, "root pw is swordfish\n**********"))
+        with self.assertRaisesRegex(ApiError, "403.*Sys.Modify"):
+            self.ann.post(f"/cluster/changes/{entry['id']}/blank")
+        self.env.atoll("changes", "blank", entry["id"])
+        for _ in range(2):
+            blanked = self.changes("guest/200", self.ann)[0]
+            self.assertEqual((blanked["user"], blanked["blanked"], values(blanked)),
+                             ("ann@pve", 1, {"description": (None, "**********")}))
+            for path in Path(self.env.node.state_dir, "config-store").glob("changes.db*"):
+                self.assertNotIn(b"swordfish", path.read_bytes())
+            self.restart_store(lambda: None)
+        self.assertEqual(self.last("file/priv/blanked-changes")["user"], "root@pam")
 
     def test_an_undo_does_not_lock_its_caller_out(self) -> None:
         self.admin.post("/cluster/firewall/rules", type="in", action="DROP", proto="tcp", dport=8006, enable=1)

@@ -6,7 +6,7 @@ from errors import ContractError
 
 # Each meaning has one verb. Add a verb only for a new kind of action.
 VERBS = set("""list show create set delete
-    admit apply arm assign attach authorize backup cancel check clone compile confirm connect console copy deactivate
+    admit apply arm assign attach authorize backup blank cancel check clone compile confirm connect console copy deactivate
     disable disarm discard download drain dump edit empty enable enroll exec explain export extend follow forget freeze fsck
     fstrim gc import in init install invite issue join launch leave lock login logout migrate monitor mount move open order
     out pause ping power preview prove prune publish pull purge push put read reboot receive recover refresh regenerate

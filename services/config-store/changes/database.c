@@ -7,9 +7,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/changes/blank.h"
 #include "io/fs.h"
 #include "pure/array.h"
 #include "pure/big_endian.h"
+#include "pure/codec.h"
+#include "pure/pack.h"
 
 enum { ID_SIZE = 20, ROW_OVERHEAD = 128, PAGE_ROWS = 256, PAGE_BYTES = 512 << 10 };
 
@@ -17,6 +20,8 @@ enum record_statement {
     START_WRITE,
     END_WRITE,
     ADD_ROW,
+    FIND_ROW,
+    REPLACE_ROW,
     FIND_OLDEST,
     REMOVE_ROW,
     REMOVE_NEWER,
@@ -40,6 +45,8 @@ static const char *const record_texts[RECORD_STATEMENTS] = {
     [START_WRITE] = "BEGIN IMMEDIATE",
     [END_WRITE] = "COMMIT",
     [ADD_ROW] = "INSERT OR IGNORE INTO change(id, object, edge, stored) VALUES(?1, ?2, ?3, ?4)",
+    [FIND_ROW] = "SELECT stored FROM change WHERE id = ?1",
+    [REPLACE_ROW] = "UPDATE change SET stored = ?2 WHERE id = ?1",
     [FIND_OLDEST] = "SELECT id, length(stored) FROM change ORDER BY id LIMIT 1",
     [REMOVE_ROW] = "DELETE FROM change WHERE id = ?1",
     [REMOVE_NEWER] = "DELETE FROM change WHERE id > ?1",
@@ -53,7 +60,8 @@ static const char *const record_texts[RECORD_STATEMENTS] = {
 };
 
 static const char record_schema[] =
-    "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL;"
+    "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA "
+    "secure_delete=ON;"
     "PRAGMA trusted_schema=OFF; PRAGMA cache_size=-96; PRAGMA journal_size_limit=4194304; BEGIN;"
     "CREATE TABLE IF NOT EXISTS change(id BLOB UNIQUE, object TEXT, edge INTEGER, stored BLOB);"
     "CREATE INDEX IF NOT EXISTS objects ON change(object, id);"
@@ -193,6 +201,48 @@ static bool add_rows(const struct config_record *record, const struct config_rec
     return true;
 }
 
+static bool blank_row(const struct config_record *record, const char *id_text, int64_t *bytes)
+{
+    struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
+    sqlite3_stmt *find = record->statements[FIND_ROW];
+    sqlite3_stmt *replace = record->statements[REPLACE_ROW];
+    struct config_change_id id;
+    if (!config_change_id_from_text(id_text, &id))
+        return true;
+    bind_id(find, 1, id);
+    if (sqlite3_step(find) != SQLITE_ROW)
+        return sqlite3_reset(find) == SQLITE_OK;
+
+    const ProtobufCBinaryData old = bytes_in(find, 0, &arena);
+    Atoll__Changes__V1__Stored *stored =
+        (void *)atl_unpack(&atl_msg_changes_v1_Stored, old.data, old.len, &arena);
+    if (sqlite3_reset(find) != SQLITE_OK)
+        return false;
+    if (stored == NULL || stored->entry->blanked)
+        return true;
+
+    config_change_blank(stored->entry);
+    const ProtobufCBinaryData new = atl_pack(&stored->base, &arena);
+    *bytes += (int64_t) new.len - (int64_t)old.len;
+    bind_id(replace, 1, id);
+    (void)sqlite3_bind_blob64(replace, 2, new.data, new.len, SQLITE_TRANSIENT);
+    return run_statement(replace);
+}
+
+static bool blank_rows(const struct config_record *record, const struct atl_list *ids, int64_t *bytes)
+{
+    for (size_t i = 0; i < ids->count; i++)
+        if (!blank_row(record, ids->items[i], bytes))
+            return false;
+    return true;
+}
+
+/* The log still has the pages with the old values. */
+static bool empty_log(const struct config_record *record)
+{
+    return sqlite3_wal_checkpoint_v2(record->db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL) == SQLITE_OK;
+}
+
 static bool trim_rows(const struct config_record *record, struct config_record_write *write, int64_t *bytes)
 {
     sqlite3_stmt *oldest = record->statements[FIND_OLDEST];
@@ -219,12 +269,14 @@ enum atl_code config_record_write(struct config_record *record, struct config_re
     sqlite3_stmt *const *statements = record->statements;
     if (!run_statement(statements[START_WRITE]) || !read_number(statements[GET_STATE], &bytes) ||
         (write->drop_after != NULL && !drop_newer(record, *write->drop_after, &bytes)) ||
-        !add_rows(record, &write->rows, &bytes) || !trim_rows(record, write, &bytes))
+        !add_rows(record, &write->rows, &bytes) || !blank_rows(record, &write->blanked, &bytes) ||
+        !trim_rows(record, write, &bytes))
         return fail_record(record, err);
 
     (void)sqlite3_bind_int64(statements[PUT_STATE], 1, bytes);
     (void)sqlite3_bind_blob64(statements[PUT_STATE], 2, write->state.data, write->state.len, SQLITE_STATIC);
-    return run_statement(statements[PUT_STATE]) && run_statement(statements[END_WRITE])
+    return run_statement(statements[PUT_STATE]) && run_statement(statements[END_WRITE]) &&
+                   (write->blanked.count == 0 || empty_log(record))
                ? ATL_OK
                : fail_record(record, err);
 }

@@ -3,6 +3,7 @@
 #define CONFIG_CHANGES_DATABASE_H
 
 #include "core/changes/entry.h"
+#include "pure/acl.h"
 #include "pure/error.h"
 
 /* The oldest entries go when all together, with their indexes, pass this size. */
@@ -28,6 +29,7 @@ struct config_record_write {
     struct config_record_rows rows;        /* known ids are skipped */
     ProtobufCBinaryData state;             /* a RecordState */
     const struct atl_revision *drop_after; /* first removes the newer entries; may be NULL */
+    struct atl_list blanked;               /* the ids of entries that lose their values */
     struct atl_revision trimmed;           /* result: the newest revision that lost an entry to the bound */
 };
 

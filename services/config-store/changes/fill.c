@@ -117,6 +117,7 @@ static void on_fetched(const struct atl_reply *reply, void *user)
         return;
     }
 
+    changes->blanked_at = 0; /* that node may be too old to blank entries */
     if (!round->has_theirs)
         round->theirs = config_gaps_copy(
             &(const struct config_gaps){.items = page->gap, .count = page->n_gap}, (struct atl_revision){0},

@@ -45,8 +45,9 @@ struct config_changes {
     struct config_record_job *next_job;
     bool is_busy;
     struct config_record_mark written;
-    uint64_t failures; /* of writes */
-    bool has_failed;   /* the last write; only the first failure is logged */
+    uint64_t blanked_at; /* the database follows the list of blanked entries of this revision; 0: none */
+    uint64_t failures;   /* of writes */
+    bool has_failed;     /* the last write; only the first failure is logged */
     STAILQ_HEAD(, config_change_scan) scans;
     size_t scan_count;
 
@@ -94,6 +95,10 @@ typedef void config_change_found_fn(struct config_changes *changes, struct atl_r
                                     const struct config_found_change *found, const void *input);
 void config_changes_find(struct config_changes *changes, struct atl_request *request, const char *id,
                          config_change_found_fn *fn, const void *input);
+
+/* rpc_blank.c */
+void config_changes_handle_blank(struct config_changes *changes, struct atl_request *request,
+                                 const Atoll__Changes__V1__GetRequest *in);
 
 /* rpc_undo.c */
 void config_changes_handle_undo(struct config_changes *changes, struct atl_request *request,

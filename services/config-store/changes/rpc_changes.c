@@ -1,4 +1,6 @@
 /* Lists and shows the entries that the caller may read. */
+#include <string.h>
+
 #include "atoll/changes/v1/changes.msg.h"
 #include "bus/handlers.h"
 #include "changes/internal.h"
@@ -54,7 +56,8 @@ static Atoll__Changes__V1__Stored *copy_for_answer(const struct config_found_cha
     stored->entry->summary = config_change_summary(stored->entry, arena);
     if (visibility == CONFIG_CHANGE_OF_DELETED)
         pb_changes_entry_set_deleted(stored->entry, true);
-    else if (stored->n_lost_volume == 0 && config_undo_check_kind(stored->entry, NULL) == ATL_OK)
+    if ((!stored->entry->deleted || strcmp(stored->entry->action, "delete") == 0) &&
+        config_undo_check_kind(stored, NULL) == ATL_OK)
         pb_changes_entry_set_undoable(stored->entry, true);
     return stored;
 }
@@ -248,7 +251,7 @@ static void get_change(struct config_changes *changes, struct atl_request *reque
 
 ATL_HANDLERS(changes_v1_Changes, struct config_changes, .ListChanges_try = list_changes,
              .GetChange = get_change, .UndoChange = config_changes_handle_undo,
-             .Fetch_try = config_changes_handle_fetch);
+             .BlankChange = config_changes_handle_blank, .Fetch_try = config_changes_handle_fetch);
 
 void config_changes_serve(struct config_changes *changes)
 {

@@ -4,6 +4,8 @@
 #include "atoll/firewall/v1/common.atl.h"
 #include "changes/internal.h"
 #include "core/changes/undo.h"
+#include "pure/text.h"
+#include "view/view.h"
 
 struct undo_op { /* lives as long as the request */
     struct config_changes *changes;
@@ -33,16 +35,32 @@ static void refuse_undo(struct atl_request *request, const struct atl_error *err
         atl_request_fail(request, error, NULL);
 }
 
+/* The disk returns, but the file systems on it do not. */
+static void warn_of_restart(const struct undo_op *op)
+{
+    const struct config_guest_row *guest =
+        config_status_find_guest(config_view_status(op->changes->config->view), op->undo.reattaching_vmid);
+    if (guest != NULL && atl_text_is(guest->row.status, "running"))
+        atl_request_warn(
+            op->scan.request,
+            ATL_CODED("undo-restart",
+                      "guest %" PRIu32
+                      " is running; if it has lost the disk, it needs a restart to use it as before"),
+            op->undo.reattaching_vmid);
+}
+
 static void on_undone(const struct atl_reply *reply, void *user)
 {
     const struct undo_op *op = user;
     struct atl_request *request = op->scan.request;
     for (size_t i = 0; i < reply->warning_count; i++)
         atl_request_warn(request, "%s", reply->warnings[i]);
-    if (reply->code == ATL_OK)
-        config_changes_when_current(op->changes, answer_undone, request);
-    else
+    if (reply->code != ATL_OK) {
         refuse_undo(request, &reply->error, reply->errors);
+        return;
+    }
+    warn_of_restart(op);
+    config_changes_when_current(op->changes, answer_undone, request);
 }
 
 static void call_ordinary_method(void *user)
@@ -71,11 +89,7 @@ static void call_ordinary_method(void *user)
 static bool check_later_entry(const struct config_found_change *found, void *user)
 {
     struct undo_op *op = user;
-    if (found->is_former || strcmp(found->stored->entry->action, "create") == 0)
-        (void)atl_fail(&op->refusal, ATL_E_STATE, NULL,
-                       ATL_CODED("undo-object-deleted", "cannot undo the change: its object was deleted"));
-    return op->refusal.code == ATL_OK &&
-           config_undo_check_later(&op->undo, found->stored, &op->refusal) == ATL_OK;
+    return config_undo_check_later(&op->undo, found->stored, &op->refusal) == ATL_OK;
 }
 
 /* The firewall refuses a change that cuts off the caller, so it needs the caller's addresses. */
@@ -94,7 +108,7 @@ static enum atl_code plan_undo(struct undo_op *op, const struct config_found_cha
 {
     struct config_store *store = op->changes->config->store;
     const Atoll__Changes__V1__Entry *entry = found->stored->entry;
-    if (entry->deleted)
+    if (entry->deleted && strcmp(entry->action, "delete") != 0)
         return atl_fail(err, ATL_E_STATE, NULL,
                         ATL_CODED("undo-object-deleted", "cannot undo the change: its object was deleted"));
     if (config_gaps_follow(&op->changes->gaps, entry->object, found->id.revision))
@@ -105,7 +119,7 @@ static enum atl_code plan_undo(struct undo_op *op, const struct config_found_cha
     return ATL_OK;
 }
 
-/* The scan sees all changes up to the plan, and the digest in the plan refuses any newer one. */
+/* The scan sees all changes up to the plan, and a digest in the plan refuses any newer one. */
 static void begin_undo(struct config_changes *changes, struct atl_request *request,
                        const struct config_found_change *found, const void *input)
 {
@@ -119,14 +133,15 @@ static void begin_undo(struct config_changes *changes, struct atl_request *reque
     }
 
     add_guard(&op->undo, ((const Atoll__Changes__V1__UndoRequest *)input)->guard);
-    op->scan = (struct config_change_scan){.request = request,
-                                           .query = {.object = found->stored->entry->object,
-                                                     .after = found->id,
-                                                     .before = {op->planned_at, CONFIG_CHANGE_GAP},
-                                                     .is_oldest_first = true},
-                                           .visit = check_later_entry,
-                                           .end = call_ordinary_method,
-                                           .user = op};
+    op->scan = (struct config_change_scan){
+        .request = request,
+        .query = {.object = op->undo.named.count > 0 ? NULL : found->stored->entry->object,
+                  .after = found->id,
+                  .before = {op->planned_at, CONFIG_CHANGE_GAP},
+                  .is_oldest_first = true},
+        .visit = check_later_entry,
+        .end = call_ordinary_method,
+        .user = op};
     config_changes_scan(changes, &op->scan);
 }
 

@@ -5,6 +5,7 @@
 
 #include "atoll/changes/v1/changes.msg.h"
 #include "changes/internal.h"
+#include "core/changes/blank.h"
 #include "io/log.h"
 #include "io/pool.h"
 #include "pure/array.h"
@@ -87,6 +88,21 @@ static void add_record_state(const struct config_changes *changes, struct config
     job->write.state = atl_pack(&state.base, &job->arena);
 }
 
+/* Lets the job blank the listed entries, unless the database has followed this list. */
+static void add_blanked_ids(struct config_changes *changes, struct config_record_job *job)
+{
+    const struct config_file *file =
+        config_tree_get(config_store_ahead(changes->config->store), CONFIG_BLANKED_PATH);
+    if (file == NULL || file->number == changes->blanked_at)
+        return;
+    job->write.blanked = config_blanked_ids(file, &job->arena);
+    atl_list_sort(&job->write.blanked);
+    if (changes->is_following) {
+        job->writes = true;
+        changes->blanked_at = file->number;
+    }
+}
+
 /* The lost entries may be older than the last write, if they came from another node. */
 static void note_lost_write(struct config_changes *changes, const struct config_record_job *job)
 {
@@ -94,6 +110,7 @@ static void note_lost_write(struct config_changes *changes, const struct config_
     if (!changes->has_failed)
         atl_log(ATL_ERROR, "changes-not-written", "%s", job->write_error.text);
     changes->failures++;
+    changes->blanked_at = 0;
     for (size_t i = 0; i < job->write.rows.count; i++) {
         const struct atl_revision revision = job->write.rows.items[i].id.revision;
         if (atl_revision_reached(from.revision, revision))
@@ -151,8 +168,11 @@ static void end_page(struct config_changes *changes, struct config_record_job *j
                                                                                row->stored.len, &job->arena),
                                                   .is_former = row->is_former};
         *(scan->query.is_oldest_first ? &scan->query.after : &scan->query.before) = row->id;
-        if (found.stored != NULL && found.stored->entry->object != NULL)
-            goes_on = scan->visit(&found, scan->user);
+        if (found.stored == NULL || found.stored->entry->object == NULL)
+            continue;
+        if (atl_list_has(&job->write.blanked, found.stored->entry->id)) /* the write may have failed */
+            config_change_blank(found.stored->entry);
+        goes_on = scan->visit(&found, scan->user);
     }
     if (goes_on)
         queue_scan(changes, scan);
@@ -203,6 +223,7 @@ static void start_job(struct config_changes *changes)
         STAILQ_REMOVE_HEAD(&changes->scans, link);
         changes->scan_count--;
     }
+    add_blanked_ids(changes, job);
     if (job->writes)
         add_record_state(changes, job);
 

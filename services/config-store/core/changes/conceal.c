@@ -4,6 +4,7 @@
 
 #include "atoll/changes/v1/changes.msg.h"
 #include "core/changes/sheets.h"
+#include "pure/lines.h"
 #include "pure/text.h"
 #include "pure/url.h"
 
@@ -52,12 +53,42 @@ static const char *mask_urls(const char *text, struct atl_arena *arena)
     return atl_arena_strdup(arena, out.data);
 }
 
+/* After a line that ends in "password:", the secret may follow. So the mask reaches to the end of its
+ * paragraph. */
+static const char *mask_lines(const char *text, struct atl_arena *arena)
+{
+    enum { IN_CLEAR, BEFORE_SECRET, IN_SECRET } place = IN_CLEAR;
+    struct atl_buf out ATL_BUF_AT_EXIT = {0};
+    char *rest = atl_arena_strdup(arena, text);
+    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *words = atl_text_trim(atl_arena_strdup(arena, line));
+        const bool assigns = assigns_secret(line);
+        const bool is_masked = words[0] != '\0' && (assigns || place != IN_CLEAR);
+        atl_buf_printf(&out, "%s%s", is_masked ? ATL_SECRET_MASK : line, rest != NULL ? "\n" : "");
+        if (assigns && strchr(":=|>*`\"'\\", words[strlen(words) - 1]) != NULL)
+            place = BEFORE_SECRET;
+        else if (place != IN_CLEAR && words[0] != '\0')
+            place = IN_SECRET;
+        else if (place == IN_SECRET)
+            place = IN_CLEAR;
+    }
+    return atl_arena_strdup(arena, out.data);
+}
+
 static const char *conceal_text(const char *text, bool is_secret, struct atl_arena *arena)
 {
     if (text == NULL)
         return NULL;
-    return is_secret || strlen(text) > VALUE_BYTES_MAX || assigns_secret(text) ? ATL_SECRET_MASK
-                                                                               : mask_urls(text, arena);
+    if (is_secret || strlen(text) > VALUE_BYTES_MAX)
+        return ATL_SECRET_MASK;
+    return mask_urls(assigns_secret(text) ? mask_lines(text, arena) : text, arena);
+}
+
+bool config_lacks_old_value(const Atoll__Changes__V1__Difference *difference)
+{
+    return difference->hidden && difference->before != NULL &&
+           (strstr(difference->before, ATL_SECRET_MASK) != NULL ||
+            strstr(difference->before, ATL_URL_MASK) != NULL);
 }
 
 void config_conceal(Atoll__Changes__V1__Difference *difference, bool is_secret, struct atl_arena *arena)

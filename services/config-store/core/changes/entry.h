@@ -6,7 +6,8 @@
 #include "pure/arena.h"
 #include "pure/revision.h"
 
-#define CONFIG_PART_RULES "firewall/rules"
+#define CONFIG_PART_RULES   "firewall/rules"
+#define CONFIG_PART_OPTIONS "firewall/options"
 /* The index of a gap, which comes after all entries of its last revision. */
 #define CONFIG_CHANGE_GAP UINT32_MAX
 

@@ -14,24 +14,25 @@
  * the methods that show the object. visibility.c has the exceptions.
  */
 static const struct config_change_kind other_kinds[] = {
-    {"guest", NULL, "/vms/", "VM.Audit"},
-    {"node", NULL, "/", "Sys.Audit"},
-    {"file", NULL, "/", "Sys.Syslog"},
-    {"user", "user.cfg", "/access/groups", "Sys.Audit User.Modify"},
-    {"token", "user.cfg", "/access/groups", "User.Modify"},
-    {"group", "user.cfg", "/access/groups/", "Sys.Audit Group.Allocate"},
-    {"role", "user.cfg", "/access", "Sys.Audit"},
-    {"permission", "user.cfg", "/access", "Sys.Audit"},
-    {"pool", "user.cfg", "/pool/", "Pool.Audit"},
-    {"firewall", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
-    {"security-group", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
-    {"ipset", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
-    {"alias", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
+    {"guest", NULL, "/vms/", "VM.Audit", NULL},
+    {"node", NULL, "/", "Sys.Audit", NULL},
+    {"file", NULL, "/", "Sys.Syslog", NULL},
+    {"user", "user.cfg", "/access/groups", "Sys.Audit User.Modify", NULL},
+    {"token", "user.cfg", "/access/groups", "User.Modify", NULL},
+    {"group", "user.cfg", "/access/groups/", "Sys.Audit Group.Allocate", NULL},
+    {"role", "user.cfg", "/access", "Sys.Audit", NULL},
+    {"permission", "user.cfg", "/access", "Sys.Audit", NULL},
+    {"pool", "user.cfg", "/pool/", "Pool.Audit", NULL},
+    {"firewall", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit", NULL},
+    {"security-group", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit", NULL},
+    {"ipset", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit", NULL},
+    {"alias", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit", NULL},
 };
 
 static struct config_change_kind kind_of_sections(const struct atl_file_kind *file)
 {
-    return (struct config_change_kind){file->change, file->path, file->acl_path, file->privileges};
+    return (struct config_change_kind){file->change, file->path, file->acl_path, file->privileges,
+                                       file->routes};
 }
 
 struct config_change_kind config_change_kind_of(const char *object)

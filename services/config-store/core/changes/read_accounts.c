@@ -45,7 +45,7 @@ static void write_permissions(struct config_sheets *sheets, enum config_side sid
     const struct atl_list paths = atl_list_from_text(parts[2], arena);
     const struct atl_list subjects = atl_list_from_text(parts[3], arena);
     const struct atl_list roles = atl_list_from_text(parts[4], arena);
-    const char *value = strcmp(parts[1], "0") == 0 ? "granted without propagation" : "granted";
+    const char *value = strcmp(parts[1], "0") == 0 ? "granted " CONFIG_NOT_PROPAGATED : "granted";
     size_t left = PAIRS_MAX;
     for (size_t i = 0; i < paths.count; i++) {
         const char *path = paths.items[i] + (paths.items[i][0] == '/');

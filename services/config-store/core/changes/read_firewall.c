@@ -134,7 +134,7 @@ static void write_pair(const struct firewall_reader *reader, enum atl_fw_part pa
     struct config_sheets *sheets = reader->sheets;
     const char *owner = reader->owner ?: "firewall/cluster";
     if (part == ATL_FW_UNKNOWN || entry->name == NULL || entry->value == NULL || entry->fault.text != NULL) {
-        config_sheet_put(config_sheet_of(sheets, owner, "firewall/options"), side, CONFIG_OTHER_LINES,
+        config_sheet_put(config_sheet_of(sheets, owner, CONFIG_PART_OPTIONS), side, CONFIG_OTHER_LINES,
                          entry->raw)
             ->is_secret = true;
         return;
@@ -142,7 +142,7 @@ static void write_pair(const struct firewall_reader *reader, enum atl_fw_part pa
 
     const char *value = add_comment_to(entry->value, entry->comment, sheets->arena);
     if (part == ATL_FW_OPTIONS || reader->owner != NULL) {
-        const char *name = part == ATL_FW_OPTIONS ? "firewall/options" : "firewall/aliases";
+        const char *name = part == ATL_FW_OPTIONS ? CONFIG_PART_OPTIONS : "firewall/aliases";
         (void)config_sheet_put(config_sheet_of(sheets, owner, name), side, entry->name, value);
         return;
     }

@@ -13,6 +13,8 @@
 
 /* The key of lines that Atoll does not understand. A mistyped password may be among them. */
 #define CONFIG_OTHER_LINES "other lines"
+/* Ends the value of a permission that holds only on its own path. */
+#define CONFIG_NOT_PROPAGATED "without propagation"
 
 struct config_value {
     struct atl_text_list {
@@ -80,6 +82,8 @@ const char *config_own_volume(const struct atl_message *table, const char *key, 
 
 /* conceal.c: returns whether a setting of this name is secret, although its proto may not say so. */
 bool config_is_secret_key(const char *key);
+/* Returns whether config_conceal() has masked a part of the old value. */
+bool config_lacks_old_value(const Atoll__Changes__V1__Difference *difference);
 /* Masks the secrets in both values, and sets `hidden` then. */
 void config_conceal(Atoll__Changes__V1__Difference *difference, bool is_secret, struct atl_arena *arena);
 

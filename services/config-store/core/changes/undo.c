@@ -5,6 +5,7 @@
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "core/changes/sheets.h"
 #include "pure/array.h"
 #include "pure/text.h"
 #include "pure/upid.h"
@@ -15,7 +16,13 @@ void config_undo_add(struct config_undo *undo, const char *name, const char *val
              (struct atl_param){atl_arena_strdup(undo->arena, name), atl_arena_strdup(undo->arena, value)});
 }
 
-enum atl_code config_undo_fail_for_disk(const char *volume, struct atl_error *err)
+enum atl_code config_undo_fail_for_key(const char *key, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    ATL_CODED("undo-no-method", "cannot undo the change: no method sets '%s'"), key);
+}
+
+static enum atl_code fail_for_disk(const char *volume, struct atl_error *err)
 {
     return atl_fail(err, ATL_E_STATE, NULL,
                     ATL_CODED("undo-disk-deleted", "cannot undo the change: the disk %s was deleted"),
@@ -35,8 +42,7 @@ static enum atl_code check_settings(const Atoll__Changes__V1__Entry *entry, stru
         const char *key = entry->difference[i]->key;
         if (atl_message_field(&atl_msg_qemu_v1_Config, key) == NULL &&
             atl_message_field(&atl_msg_lxc_v1_Config, key) == NULL)
-            return atl_fail(err, ATL_E_STATE, NULL,
-                            ATL_CODED("undo-no-method", "cannot undo the change: no method sets '%s'"), key);
+            return config_undo_fail_for_key(key, err);
         has_setting = has_setting || !is_side_effect(key);
     }
     return has_setting
@@ -56,61 +62,121 @@ static enum atl_code check_task(const char *task, struct atl_error *err)
                     ATL_CODED("undo-task", "cannot undo the change: it is part of the task %s"), upid.type);
 }
 
-enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Entry *entry, struct atl_error *err)
-{
-    const bool is_rule = atl_text_is(entry->part, CONFIG_PART_RULES);
-    if (strcmp(entry->action, "change") != 0 ||
-        (!is_rule && (entry->part != NULL || !atl_text_begins(entry->object, "guest/"))))
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        ATL_CODED("undo-kind",
-                                  "only a change of a guest's settings or of a firewall rule can be undone"));
-    ATL_TRY(check_task(entry->task, err));
-    if (entry->truncated || (is_rule && entry->n_difference != 1))
-        return atl_fail(
-            err, ATL_E_STATE, NULL,
-            ATL_CODED("undo-too-large", "cannot undo the change: it has too many parts for one call"));
+enum undo_way { NO_UNDO, UNDO_GUEST, UNDO_RULE, UNDO_OPTIONS, UNDO_PERMISSION, UNDO_OBJECT };
 
-    for (size_t i = 0; i < entry->n_difference; i++)
-        if (entry->difference[i]->hidden && entry->difference[i]->before != NULL)
+static enum undo_way way_of(const Atoll__Changes__V1__Entry *entry)
+{
+    if (entry->part == NULL && config_change_kind_of(entry->object).routes != NULL)
+        return UNDO_OBJECT;
+    if (strcmp(entry->action, "change") != 0)
+        return NO_UNDO;
+    if (atl_text_is(entry->part, CONFIG_PART_RULES))
+        return UNDO_RULE;
+    if (entry->part != NULL)
+        return strcmp(entry->part, CONFIG_PART_OPTIONS) == 0 ? UNDO_OPTIONS : NO_UNDO;
+    if (atl_text_begins(entry->object, "permission/"))
+        return UNDO_PERMISSION;
+    return atl_text_begins(entry->object, "guest/") ? UNDO_GUEST : NO_UNDO;
+}
+
+/* An editor removes only the line of a disk. The ordinary method then looks for the disk on its storage. */
+static size_t count_deleted_disks(const Atoll__Changes__V1__Stored *stored)
+{
+    const char *via = stored->entry->via;
+    return atl_text_is(via, "config-fs") || atl_text_is(via, "cli") ? 0 : stored->n_lost_volume;
+}
+
+static enum atl_code check_secrets(const Atoll__Changes__V1__Entry *entry, struct atl_error *err)
+{
+    for (size_t i = 0; i < entry->n_difference; i++) {
+        const Atoll__Changes__V1__Difference *difference = entry->difference[i];
+        if (config_lacks_old_value(difference))
             return atl_fail(
                 err, ATL_E_STATE, NULL,
                 ATL_CODED("undo-secret",
                           "cannot undo the change: the record does not keep the old value of '%s'"),
-                entry->difference[i]->key);
-    return is_rule ? ATL_OK : check_settings(entry, err);
+                difference->key);
+        if (strcmp(difference->key, "encryption-key") == 0)
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                ATL_CODED("undo-key", "cannot undo the change: that would discard the key of backups"));
+    }
+    return ATL_OK;
+}
+
+enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Stored *stored, struct atl_error *err)
+{
+    const Atoll__Changes__V1__Entry *entry = stored->entry;
+    const enum undo_way way = way_of(entry);
+    if (way == NO_UNDO)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-kind", "a change of this kind cannot be undone"));
+    if (count_deleted_disks(stored) > 0)
+        return fail_for_disk(stored->lost_volume[0], err);
+    ATL_TRY(check_task(entry->task, err));
+    if (entry->truncated || (way == UNDO_RULE && entry->n_difference != 1) ||
+        (way == UNDO_PERMISSION && !config_undo_fits_one_grant(entry)))
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("undo-too-large", "cannot undo the change: it has too many parts for one call"));
+    ATL_TRY(check_secrets(entry, err));
+    return way == UNDO_GUEST ? check_settings(entry, err) : ATL_OK;
 }
 
 enum atl_code config_undo_plan(struct config_undo *undo, const struct config_tree *tree,
                                struct atl_error *err)
 {
-    const Atoll__Changes__V1__Entry *entry = undo->stored->entry;
-    if (entry->part == NULL && strcmp(entry->action, "change") == 0 && undo->stored->n_lost_volume > 0)
-        return config_undo_fail_for_disk(undo->stored->lost_volume[0], err);
-    ATL_TRY(config_undo_check_kind(entry, err));
-    return entry->part != NULL ? config_undo_plan_rule(undo, tree, err)
-                               : config_undo_plan_guest(undo, tree, err);
+    ATL_TRY(config_undo_check_kind(undo->stored, err));
+    const enum undo_way way = way_of(undo->stored->entry);
+    if (way == UNDO_PERMISSION) {
+        config_undo_plan_permission(undo);
+        return ATL_OK;
+    }
+    if (way == UNDO_RULE || way == UNDO_OPTIONS)
+        return (way == UNDO_RULE ? config_undo_plan_rule : config_undo_plan_options)(undo, tree, err);
+    return (way == UNDO_GUEST ? config_undo_plan_guest : config_undo_plan_object)(undo, tree, err);
 }
 
-enum atl_code config_undo_check_later(const struct config_undo *undo, const Atoll__Changes__V1__Stored *later,
-                                      struct atl_error *err)
+/* Any later setting stands against the undo of a creation or a removal. */
+static const char *find_changed_key(const Atoll__Changes__V1__Entry *entry,
+                                    const Atoll__Changes__V1__Entry *later)
+{
+    for (size_t i = 0; i < later->n_difference; i++) {
+        const char *key = later->difference[i]->key;
+        if (strcmp(entry->action, "change") != 0 ||
+            (!is_side_effect(key) &&
+             ATL_FIND_POINTER(entry->difference, entry->n_difference, key, key) != NULL))
+            return key;
+    }
+    return NULL;
+}
+
+enum atl_code config_undo_check_later(const struct config_undo *undo,
+                                      const Atoll__Changes__V1__Stored *stored, struct atl_error *err)
 {
     const Atoll__Changes__V1__Entry *entry = undo->stored->entry;
-    for (size_t i = 0; i < later->n_lost_volume; i++) /* a newer disk may have its name */
-        if (atl_list_has(&undo->volumes, later->lost_volume[i]))
-            return config_undo_fail_for_disk(later->lost_volume[i], err);
-    if (!atl_text_is(later->entry->part, entry->part))
+    const Atoll__Changes__V1__Entry *later = stored->entry;
+    const bool is_same = strcmp(later->object, entry->object) == 0;
+    if (strcmp(later->action, "create") == 0 && (is_same || atl_list_has(&undo->named, later->object)))
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("undo-created-again", "cannot undo the change: %s was created again, in %s"),
+            later->object, later->id);
+    if (!is_same)
         return ATL_OK;
+    if (strcmp(later->action, "delete") == 0)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-object-deleted", "cannot undo the change: its object was deleted"));
+    for (size_t i = 0; i < count_deleted_disks(stored); i++) /* a newer disk may have its name */
+        if (atl_list_has(&undo->volumes, stored->lost_volume[i]))
+            return fail_for_disk(stored->lost_volume[i], err);
 
-    for (size_t i = 0; i < entry->n_difference; i++) {
-        const char *key = entry->difference[i]->key;
-        if (!is_side_effect(key) &&
-            ATL_FIND_POINTER(later->entry->difference, later->entry->n_difference, key, key) != NULL)
-            return atl_fail(err, ATL_E_STATE, NULL,
-                            ATL_CODED("undo-changed-later",
-                                      "cannot undo the change: %s '%s' was changed again%s%s, in %s"),
-                            entry->part != NULL ? "the rule" : "the setting", key,
-                            later->entry->user != NULL ? " by " : "", later->entry->user ?: "",
-                            later->entry->id);
-    }
-    return ATL_OK;
+    const char *key = atl_text_is(later->part, entry->part) ? find_changed_key(entry, later) : NULL;
+    if (key == NULL)
+        return ATL_OK;
+    return atl_fail(
+        err, ATL_E_STATE, NULL,
+        ATL_CODED("undo-changed-later", "cannot undo the change: %s '%s' was changed again%s%s, in %s"),
+        way_of(entry) == UNDO_RULE ? "the rule" : "the setting", key, later->user != NULL ? " by " : "",
+        later->user ?: "", later->id);
 }

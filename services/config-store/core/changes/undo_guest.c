@@ -7,11 +7,9 @@
 #include "core/changes/undo.h"
 #include "pure/array.h"
 #include "pure/text.h"
-#include "pure/volid.h"
 
 struct guest_undo {
     struct config_undo *undo;
-    const struct config_file *file;
     const struct atl_message *table;
     uint32_t vmid;
     const struct config_sheet *now; /* the settings, on the side CONFIG_AFTER */
@@ -42,8 +40,6 @@ static enum atl_code check_disk(const struct guest_undo *guest, const Atoll__Cha
     const char *volume = volume_in(guest, change->key, change->before);
     if (volume == NULL)
         return ATL_OK;
-    if (!atl_volid_named((const char *)guest->file->bytes, guest->file->size, volume))
-        return config_undo_fail_for_disk(volume, err);
     if (atl_text_is(volume, volume_in(guest, change->key, change->after)) &&
         !atl_text_is(size_in(change->before, undo->arena), size_in(change->after, undo->arena)))
         return atl_fail(err, ATL_E_STATE, NULL,
@@ -61,6 +57,8 @@ static enum atl_code check_disk(const struct guest_undo *guest, const Atoll__Cha
                 volume, other);
     }
     atl_list_add(&undo->volumes, volume, undo->arena);
+    if (change->after == NULL)
+        undo->reattaching_vmid = guest->vmid;
     return ATL_OK;
 }
 
@@ -99,7 +97,6 @@ enum atl_code config_undo_plan_guest(struct config_undo *undo, const struct conf
     char digest[ATL_DIGEST_SIZE];
     (void)config_read_guest(&sheets, &whole);
     const struct guest_undo guest = {.undo = undo,
-                                     .file = file,
                                      .table = path.type == CONFIG_QEMU ? &atl_msg_qemu_v1_Config
                                                                        : &atl_msg_lxc_v1_Config,
                                      .vmid = path.vmid,

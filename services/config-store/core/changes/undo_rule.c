@@ -1,6 +1,7 @@
-/* Plans the call that removes, restores, changes or moves one firewall rule. */
+/* Plans the call that removes, restores, changes or moves one firewall rule, or that sets its options. */
 #include <string.h>
 
+#include "atoll/firewall/v1/firewall.atl.h"
 #include "atoll/firewall/v1/rules.atl.h"
 #include "core/changes/sheets.h"
 #include "core/changes/undo.h"
@@ -20,6 +21,7 @@ struct rule_list {
     struct rule_methods methods;
     const char *path; /* NULL: the owner is gone */
     const char *group;
+    const struct atl_rpc *set_options;
 };
 
 /* Also adds the parameters that name the list. */
@@ -28,18 +30,25 @@ static struct rule_list find_rule_list(struct config_undo *undo, const struct co
     const char *object = undo->stored->entry->object;
     const char *name = strchr(object, '/') + 1;
     if (atl_text_begins(object, "firewall/"))
-        return (struct rule_list){{RULE_METHODS(Cluster)}, ATL_FW_CLUSTER_PATH, NULL};
+        return (struct rule_list){
+            {RULE_METHODS(Cluster)}, ATL_FW_CLUSTER_PATH, NULL, &atl_rpc_firewall_v1_Options_SetCluster};
     if (atl_text_begins(object, "security-group/")) {
         config_undo_add(undo, "group", name);
-        return (struct rule_list){{RULE_METHODS(Group)}, ATL_FW_CLUSTER_PATH, name};
+        return (struct rule_list){{RULE_METHODS(Group)}, ATL_FW_CLUSTER_PATH, name, NULL};
     }
     if (atl_text_begins(object, "vnet/")) {
         config_undo_add(undo, "vnet", name);
-        return (struct rule_list){{RULE_METHODS(Vnet)}, atl_fw_path(ATL_FW_VNET, name, undo->arena), NULL};
+        return (struct rule_list){{RULE_METHODS(Vnet)},
+                                  atl_fw_path(ATL_FW_VNET, name, undo->arena),
+                                  NULL,
+                                  &atl_rpc_firewall_v1_Options_SetVnet};
     }
     if (atl_text_begins(object, "node/")) {
         config_undo_add(undo, "node", undo->node = name);
-        return (struct rule_list){{RULE_METHODS(Node)}, atl_fw_path(ATL_FW_NODE, name, undo->arena), NULL};
+        return (struct rule_list){{RULE_METHODS(Node)},
+                                  atl_fw_path(ATL_FW_NODE, name, undo->arena),
+                                  NULL,
+                                  &atl_rpc_firewall_v1_Options_SetNode};
     }
 
     const struct config_file *file = config_changes_guest_file(tree, object);
@@ -49,8 +58,9 @@ static struct rule_list find_rule_list(struct config_undo *undo, const struct co
     const char *path = atl_fw_path(ATL_FW_GUEST, name, undo->arena);
     config_undo_add(undo, "node", undo->node = atl_arena_strdup(undo->arena, guest.node));
     config_undo_add(undo, "vmid", name);
-    return guest.type == CONFIG_QEMU ? (struct rule_list){{RULE_METHODS(Vm)}, path, NULL}
-                                     : (struct rule_list){{RULE_METHODS(Ct)}, path, NULL};
+    return guest.type == CONFIG_QEMU
+               ? (struct rule_list){{RULE_METHODS(Vm)}, path, NULL, &atl_rpc_firewall_v1_Options_SetVm}
+               : (struct rule_list){{RULE_METHODS(Ct)}, path, NULL, &atl_rpc_firewall_v1_Options_SetCt};
 }
 
 /* Adds the parts of the former rule. `now` is the rule that gets them, or NULL for a new one. */
@@ -136,23 +146,46 @@ static enum atl_code revert_rule(struct config_undo *undo, const struct rule_lis
     return add_former_parts(undo, list->path, now, err);
 }
 
+/* Also adds the digest. Returns NULL, with the error, if the owner of the file is gone. */
+static const struct atl_fw_file *read_owner_file(struct config_undo *undo, const struct config_tree *tree,
+                                                 const struct rule_list *list, struct atl_error *err)
+{
+    if (list->path == NULL) {
+        (void)atl_fail(err, ATL_E_STATE, NULL,
+                       ATL_CODED("undo-guest-deleted", "cannot undo the change: the guest was deleted"));
+        return NULL;
+    }
+
+    const struct config_file *stored = config_tree_get(tree, list->path);
+    const struct atl_fw_file *file =
+        atl_fw_file_read(list->path, stored != NULL ? (const char *)stored->bytes : "",
+                         stored != NULL ? stored->size : 0, undo->arena);
+    config_undo_add(undo, "digest", file->digest);
+    return file;
+}
+
 enum atl_code config_undo_plan_rule(struct config_undo *undo, const struct config_tree *tree,
                                     struct atl_error *err)
 {
     static const struct atl_fw_section no_rules;
     const Atoll__Changes__V1__Difference *change = undo->stored->entry->difference[0];
     const struct rule_list list = find_rule_list(undo, tree);
-    if (list.path == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        ATL_CODED("undo-guest-deleted", "cannot undo the change: the guest was deleted"));
+    const struct atl_fw_file *file = read_owner_file(undo, tree, &list, err);
+    if (file == NULL)
+        return ATL_E_STATE;
 
-    const struct config_file *stored = config_tree_get(tree, list.path);
-    const struct atl_fw_file *file =
-        atl_fw_file_read(list.path, stored != NULL ? (const char *)stored->bytes : "",
-                         stored != NULL ? stored->size : 0, undo->arena);
     const struct atl_fw_section *rules =
         atl_fw_section_find(file, list.group != NULL ? ATL_FW_GROUP : ATL_FW_RULES, list.group) ?: &no_rules;
-    config_undo_add(undo, "digest", file->digest);
     return change->after == NULL ? restore_rule(undo, &list, rules, err)
                                  : revert_rule(undo, &list, rules, err);
+}
+
+enum atl_code config_undo_plan_options(struct config_undo *undo, const struct config_tree *tree,
+                                       struct atl_error *err)
+{
+    const struct rule_list list = find_rule_list(undo, tree);
+    if (read_owner_file(undo, tree, &list, err) == NULL)
+        return ATL_E_STATE;
+    undo->rpc = list.set_options;
+    return config_undo_add_former_settings(undo, err);
 }

@@ -1,8 +1,9 @@
 // The record of changes: who changed which setting, with a button to undo it.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { requestAnswer } from '../../app/api';
+import { call, requestAnswer } from '../../app/api';
 import { findGuest } from '../../app/resources';
+import { may } from '../../app/rights';
 import { isUnpluggable } from '../../core/guest/guest-config';
 import { differingParts } from '../../core/property';
 import { isOn } from '../../core/schema';
@@ -13,6 +14,7 @@ import { labelOf, schemaOf } from '../../forms/schema';
 import type { Api } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
+import { Menu } from '../../ui/menu';
 import { Note } from '../../ui/note';
 import { Card, Loaded } from '../../ui/parts';
 import { describeTask } from '../../ui/tasks';
@@ -42,7 +44,10 @@ const METHODS_WITH_SWITCHES = [
     'PUT /nodes/{node}/qemu/{vmid}/config',
     'PUT /nodes/{node}/lxc/{vmid}/config',
     'PUT /nodes/{node}/qemu/{vmid}/firewall/options',
+    'PUT /cluster/backup/{id}',
+    'PUT /storage/{storage}',
 ];
+const REVERSED: Record<string, Row['action']> = { create: 'delete', delete: 'create' };
 const MASK = '**********';
 const PLACES: Record<string, string> = {
     guest: '/guest',
@@ -191,23 +196,33 @@ function plugsRunningGuest({ object, part, difference = [] }: Entry): boolean {
 
 /** An undo may cut the user off, like any other change of the firewall. */
 async function undo(entry: Entry): Promise<void> {
+    const action = REVERSED[entry.action ?? ''] ?? entry.action;
+    const text = t.known(`undoText-${action}`);
     const fields = (
         <div class="change">
-            <Differences entry={{ ...entry, difference: entry.difference?.filter(isUndone).map(reverse) }} />
+            <ObjectName entry={{ ...entry, deleted: 1 }} />
+            <Differences
+                entry={{ ...entry, action, difference: entry.difference?.filter(isUndone).map(reverse) }}
+            />
         </div>
     );
     if (
         !(await confirm({
             title: t('undoQuestion'),
             verb: t('undoVerb'),
-            text: plugsRunningGuest(entry) ? `${t('undoText')} ${t('undoPlugs')}` : t('undoText'),
+            text: plugsRunningGuest(entry) ? `${text} ${t('undoPlugs')}` : text,
             fields,
-            harmless: !plugsRunningGuest(entry),
+            harmless: !plugsRunningGuest(entry) && action !== 'delete',
         }))
     )
         return;
     const { change } = await import('../firewall/firewall-guard');
     await runChange(t('undo'), change('POST /cluster/changes/{id}/undo', { id: entry.id }));
+}
+
+async function blank({ id }: Entry): Promise<void> {
+    if (!(await confirm({ title: `${t('blank')}?`, verb: t('blank'), text: t('blankText') }))) return;
+    await runChange(t('blank'), call('POST /cluster/changes/{id}/blank', { id }));
 }
 
 function reverse(one: Difference): Difference {
@@ -220,14 +235,18 @@ function reverse(one: Difference): Difference {
     };
 }
 
-/** Returns the ids of the entries with a setting that a newer entry has too. The server refuses their undo. */
+/**
+ * Returns the ids of the entries whose undo the server refuses: a newer entry has one of their settings, or
+ * follows the creation or removal of their object.
+ */
 function findOutdated(entries: Entry[]): Set<string> {
     const seen = new Set<string>();
     const outdated = new Set<string>();
-    for (const { id, object, part, difference = [] } of entries) {
+    for (const { id, object, part, action, difference = [] } of entries) {
         const keys = difference.filter(isUndone).map(({ key }) => JSON.stringify([object, part, key]));
-        if (keys.some((key) => seen.has(key))) outdated.add(id);
-        for (const key of keys) seen.add(key);
+        const whole = JSON.stringify([object, part]);
+        if ((action === 'change' ? keys : [whole]).some((key) => seen.has(key))) outdated.add(id);
+        for (const key of [whole, ...keys]) seen.add(key);
     }
     return outdated;
 }
@@ -262,7 +281,8 @@ function Change({
                         {namesObject ? ` · ${titleOf(entry)}` : <b>{titleOf(entry)}</b>}{' '}
                         {entry.deleted && entry.action !== 'delete' ? (
                             <span class="tag">{t('deletedSince')}</span>
-                        ) : null}
+                        ) : null}{' '}
+                        {entry.blanked ? <span class="tag">{t('blanked')}</span> : null}
                     </div>
                     <Author entry={entry} />
                 </div>
@@ -274,6 +294,20 @@ function Change({
                     >
                         {t('undo')}
                     </Button>
+                ) : null}
+                {!entry.blanked && entry.difference?.length && may('/', 'Sys.Modify') ? (
+                    <Menu
+                        label={common('more')}
+                        kind="plain"
+                        items={() => [
+                            {
+                                icon: 'trash',
+                                label: t('blank'),
+                                destroys: true,
+                                run: () => void blank(entry),
+                            },
+                        ]}
+                    />
                 ) : null}
             </header>
             <Differences entry={entry} />
