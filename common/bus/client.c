@@ -6,6 +6,7 @@
 #include "bus/internal.h"
 #include "bus/packed.h"
 #include "pure/newer.h"
+#include "pure/preview.h"
 #include "pure/reason.h"
 
 /* --- finishing --- */
@@ -175,6 +176,10 @@ static void fill_errors(struct atl_reply *reply, const struct atl_rpc *rpc, cons
                                              : atl_reason_from_text(reply->code, reply->error.text);
     if (atl_newer_name(rpc->input, reply->error.field, newer))
         (void)atl_copy(reply->error.field, sizeof reply->error.field, newer);
+    if (reply->code == ATL_E_UNIMPLEMENTED && header->not_executed && header->field == NULL &&
+        atl_rpc_is_preview(rpc))
+        (void)atl_fail(&reply->error, reply->code, "preview",
+                       "the node runs an older version that has no preview of this; nothing was changed");
     if (header->n_errors == 0)
         return;
     struct atl_errors *errors = atl_arena_new(reply->arena, struct atl_errors);

@@ -11,6 +11,7 @@
 #include "io/log.h"
 #include "pure/codec_rows.h"
 #include "pure/newer.h"
+#include "pure/preview.h"
 
 /* --- answering --- */
 
@@ -166,17 +167,9 @@ static void move_to_frame(struct atl_buf *bytes, zmq_msg_t *ret_frame)
 }
 
 /* output NULL: `rows` has its bytes. */
-static enum atl_code send_output(struct atl_request *request, const ProtobufCMessage *output,
-                                 struct atl_buf *rows)
+static void send_payload(struct atl_request *request, const ProtobufCMessage *output, size_t size,
+                         struct atl_buf *rows)
 {
-    atl_assert(request->state != ATL_BUS_WAITING);
-    const size_t size = output == NULL ? rows->length : protobuf_c_message_get_packed_size(output);
-    if (size > ATL_BUS_MESSAGE_MAX) {
-        struct atl_error error;
-        (void)atl_fail(&error, ATL_E_LIMIT, NULL, "the answer is larger than %d bytes", ATL_BUS_MESSAGE_MAX);
-        atl_request_fail(request, &error, NULL);
-        return ATL_OK;
-    }
     atl_bus_header reply;
     Atoll__Bus__V1__Revision revision;
     zmq_msg_t header;
@@ -190,6 +183,20 @@ static enum atl_code send_output(struct atl_request *request, const ProtobufCMes
     else
         atl_bus_message_pack_sized(output, size, &payload);
     send_reply(request, ATL_OK, &header, &payload);
+}
+
+static enum atl_code send_output(struct atl_request *request, const ProtobufCMessage *output,
+                                 struct atl_buf *rows)
+{
+    atl_assert(request->state != ATL_BUS_WAITING);
+    const size_t size = output == NULL ? rows->length : protobuf_c_message_get_packed_size(output);
+    if (size > ATL_BUS_MESSAGE_MAX) {
+        struct atl_error error;
+        (void)atl_fail(&error, ATL_E_LIMIT, NULL, "the answer is larger than %d bytes", ATL_BUS_MESSAGE_MAX);
+        atl_request_fail(request, &error, NULL);
+        return ATL_OK;
+    }
+    send_payload(request, output, size, rows);
     return ATL_OK;
 }
 
@@ -210,6 +217,16 @@ void atl_request_fail(struct atl_request *request, const struct atl_error *error
                       const struct atl_errors *fields)
 {
     atl_assert(error->code != ATL_OK);
+    const Atoll__Preview__V1__Preview *refusal =
+        request->state == ATL_BUS_SERVED && atl_rpc_is_preview(request->method->rpc)
+            ? atl_preview_refusal(error, request->arena)
+            : NULL;
+    if (refusal != NULL) {
+        atl_request_explain(request, error->text, error->coding);
+        send_payload(request, &refusal->base, protobuf_c_message_get_packed_size(&refusal->base), NULL);
+        return;
+    }
+
     zmq_msg_t header;
     zmq_msg_t payload;
     atl_bus_header reply;

@@ -137,6 +137,18 @@ const char *atl_bin_fate_to_text(enum atl_bin_fate fate)
     return texts[fate];
 }
 
+const char *atl_bin_fate_to_cause(enum atl_bin_fate fate)
+{
+    static const char *const causes[] = {
+        [ATL_BIN_IS_FOREIGN] = "foreign",       [ATL_BIN_IS_UNREADABLE] = "unreadable",
+        [ATL_BIN_IS_OFF] = "bin-off",           [ATL_BIN_IS_SKIPPED] = "for-good",
+        [ATL_BIN_IS_INCOMPLETE] = "incomplete", [ATL_BIN_IS_TOO_LARGE] = "too-large",
+        [ATL_BIN_HAS_NO_VOLUME] = "no-volume",  [ATL_BIN_CANNOT_RENAME] = "cannot-rename",
+        [ATL_BIN_MUST_WIPE] = "saferemove",     [ATL_BIN_IS_TOO_FULL] = "too-full",
+    };
+    return causes[fate];
+}
+
 /* --- rights --- */
 
 static bool has_privilege(struct atl_subject *subject, const char *path, const char *privilege)

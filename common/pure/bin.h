@@ -85,6 +85,8 @@ enum atl_bin_fate atl_bin_judge_volume(const Atoll__Bin__V1__VolumeFacts *facts)
 bool atl_bin_fate_destroys(enum atl_bin_fate fate);
 /* Returns the reason as a clause: "its storage is more than 80 % full". */
 const char *atl_bin_fate_to_text(enum atl_bin_fate fate);
+/* Returns it as the cause of a preview's item, or NULL for a volume that is kept or missing. */
+const char *atl_bin_fate_to_cause(enum atl_bin_fate fate);
 
 /* --- rights --- */
 

@@ -91,7 +91,9 @@ static struct atl_guest_owner describe_member(const struct atl_guest_owners *own
         .name = atl_arena_format(owners->arena, "%s/%s", cluster != NULL ? "kubernetes" : type,
                                  cluster ?: member->fleet),
         .user = record->user,
-        .is_essential = record->phase <= LAST_LIVING_PHASE && (is_control || record->is_personal)};
+        .is_essential = record->phase <= LAST_LIVING_PHASE && (is_control || record->is_personal),
+        .ends_with_stop =
+            record->has_data && !record->is_personal && fleet != NULL && atl_text_is(fleet->mode, "fresh")};
 }
 
 struct atl_guest_owner atl_guest_owners_find(const struct atl_guest_owners *owners, uint32_t vmid,

@@ -8,9 +8,10 @@
 #define ATL_GUEST_OWNER_PREFIXES "fleets.cfg", ".state/fleet/", ".state/recovery/"
 
 struct atl_guest_owner {
-    char *name;        /* "fleet/web", "desktop/lab", "kubernetes/prod" or "recovery-plan/dr"; NULL: none */
-    char *user;        /* of a desktop; may be NULL */
-    bool is_essential; /* a control node or a personal desktop, which its owner is not removing */
+    char *name;          /* "fleet/web", "desktop/lab", "kubernetes/prod" or "recovery-plan/dr"; NULL: none */
+    char *user;          /* of a desktop; may be NULL */
+    bool is_essential;   /* a control node or a personal desktop, which its owner is not removing */
+    bool ends_with_stop; /* a fresh desktop in use: its pool deletes it once it is off */
 };
 
 /* Starts zeroed, but for the arena, which gets all copies. */

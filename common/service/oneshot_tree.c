@@ -5,6 +5,7 @@
 #include "bus/directory.h"
 #include "pure/array.h"
 #include "pure/pack.h"
+#include "pure/preview.h"
 #include "service/oneshot.h"
 #include "tree/txn_author.h"
 
@@ -160,6 +161,7 @@ void atl_oneshot_put(struct atl_txn *txn, const struct atl_file *file, const cha
 
 enum atl_code atl_oneshot_commit(struct atl_oneshot *call, const struct atl_txn *txn, struct atl_error *err)
 {
+    atl_assert(call->rpc == NULL || !atl_rpc_is_preview(call->rpc));
     struct atl_revision revision;
     ATL_TRY(open_bus(call, err));
     const struct atl_txn_author author = {.assertion = call->request != NULL ? call->request->assertion

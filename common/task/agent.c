@@ -17,6 +17,7 @@
 #include "pure/text.h"
 #include "pure/workers.h"
 #include "task/history.h"
+#include "task/preview.h"
 #include "task/spare.h"
 #include "task/spool.h"
 #include "task/standby.h"
@@ -280,6 +281,16 @@ static const char own_program[] = "/proc/self/exe";
     ((const char *const[]){__VA_ARGS__, "--task", dir, "--service", (tasks)->service, "--node",              \
                            (tasks)->node, "--run-dir", (tasks)->run_dir, "--state-dir", (tasks)->state_dir,  \
                            NULL})
+
+struct atl_loop *atl_tasks_preview_argv(const struct atl_tasks *tasks, const char *type,
+                                        const char *ret_argv[ATL_TASK_ARGV_MAX])
+{
+    const char *const *argv = WORKER_COMMAND(tasks, type, own_program);
+    do
+        *ret_argv++ = *argv;
+    while (*argv++ != NULL);
+    return tasks->loop;
+}
 
 static const char *program_of(const struct task *task)
 {

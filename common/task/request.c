@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
+#include "task/preview.h"
 
 const char *atl_task_owner(struct atl_request *request)
 {
@@ -19,6 +20,9 @@ enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *re
                                  struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
                                  struct atl_error *err)
 {
+    if (atl_request_is_preview(request))
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, "preview",
+                        "a request with these parameters has no preview");
     start.request_id = atl_request_id(request);
     if (start.user == NULL)
         start.user = atl_task_owner(request);
@@ -36,7 +40,9 @@ void atl_task_reply(struct atl_tasks *tasks, struct atl_request *request, struct
 {
     char upid[ATL_UPID_MAX];
     struct atl_error error = {0};
-    if (atl_task_start_for(tasks, request, start, upid, &error) == ATL_OK)
+    if (atl_request_is_preview(request))
+        atl_task_reply_with_preview(tasks, request, &start);
+    else if (atl_task_start_for(tasks, request, start, upid, &error) == ATL_OK)
         atl_task_answer(request, upid);
     else
         atl_request_fail(request, &error, NULL);

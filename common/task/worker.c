@@ -9,12 +9,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/bus/v1/oneshot.msg.h"
 #include "bus/directory.h"
 #include "io/current_task.h"
+#include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
+#include "pure/text.h"
+#include "task/preview.h"
 #include "task/spool.h"
 #include "task/undone.h"
 #include "task/wait.h"
@@ -33,6 +38,7 @@ struct atl_task {
     const char *run_dir;
     const char *state_dir;
     struct atl_task_info info;
+    struct atl_preview *preview; /* the process has no folder then */
     unsigned int warnings;
     bool leaves_work;
     bool log_full;
@@ -65,6 +71,11 @@ ProtobufCBinaryData atl_task_packed_spec(const struct atl_task *task)
 ProtobufCAllocator *atl_task_allocator(struct atl_task *task)
 {
     return &task->allocator;
+}
+
+struct atl_preview *atl_task_preview(struct atl_task *task)
+{
+    return task->preview;
 }
 
 const char *atl_task_upid(const struct atl_task *task)
@@ -120,7 +131,7 @@ void atl_task_pause(const struct atl_task *task, atl_ns period)
 
 static void log_line(struct atl_task *task, const char *text)
 {
-    if (task->log_full)
+    if (task->log_full || task->preview != NULL)
         return;
     task->log_full = !atl_spool_log(task->dir, text);
     if (task->log_full)
@@ -183,7 +194,8 @@ void atl_task_progress(struct atl_task *task, double done, const char *format, .
         if ((unsigned char)*at < 0x20)
             *at = ' '; /* it is one line of the status */
     task->info.progress = done < 0 ? 0 : done > 1 ? 1 : done;
-    if (task->progress_at != 0 && now - task->progress_at < PROGRESS_EVERY && done < 1)
+    if (task->preview != NULL ||
+        (task->progress_at != 0 && now - task->progress_at < PROGRESS_EVERY && done < 1))
         return;
     task->progress_at = now;
     if (atl_spool_status_write(task->dir, &task->info, NULL) != ATL_OK)
@@ -308,13 +320,14 @@ enum { NOTE_MAX = 1 << 20 };
 void atl_task_refuse_parameter(struct atl_task *task, const char *name, const char *text)
 {
     ATL_FREE_AT_EXIT char *line = atl_format("%s %s", name, text);
-    (void)atl_spool_append(task->dir, "errors", line); /* on a full disk, the task's error must do */
+    if (task->preview == NULL)
+        (void)atl_spool_append(task->dir, "errors", line); /* on a full disk, the task's error must do */
 }
 
 enum atl_code atl_task_write_note(struct atl_task *task, const char *name, const char *text,
                                   struct atl_error *err)
 {
-    return atl_spool_write(task->dir, name, text, strlen(text), 0600, err);
+    return task->preview != NULL ? ATL_OK : atl_spool_write(task->dir, name, text, strlen(text), 0600, err);
 }
 
 const char *atl_task_read_note(const struct atl_task *task, const char *upid, const char *name,
@@ -415,11 +428,53 @@ static void record_result(struct atl_task *task, enum atl_code code, const struc
     }
 }
 
+static void close_calls(struct atl_task *task)
+{
+    if (task->bus != NULL)
+        task->close_bus(&task->bus);
+    if (task->directory != NULL)
+        task->free_directory(&task->directory);
+    if (task->loop != NULL)
+        task->free_loop(task->loop);
+}
+
+/* Reads the specification from the standard input, and writes the answer to the standard output. */
+static int run_preview(struct atl_task *task, const struct atl_task_type *type)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf spec = {0};
+    struct atl_preview preview = {.arena = &arena};
+    struct atl_error error = {0};
+    if (!atl_fs_read_fd(STDIN_FILENO, SPEC_MAX, &spec))
+        return 1;
+    task->preview = &preview;
+    task->spec = (ProtobufCBinaryData){.len = spec.length, .data = (uint8_t *)spec.data};
+    task->allocator = atl_arena_allocator(&arena);
+    const enum atl_code code = type != NULL ? type->fn(task, &error)
+                                            : atl_fail(&error, ATL_E_UNIMPLEMENTED, "preview",
+                                                       "a request with these parameters has no preview");
+    task->preview = NULL;
+    close_calls(task);
+
+    Atoll__Bus__V1__OneshotAnswer answer = pb_bus_oneshot_answer();
+    pb_bus_oneshot_answer_set_code(&answer, code);
+    answer.field = error.field;
+    answer.text = error.text;
+    answer.coding = error.coding;
+    answer.has_output = true;
+    answer.output = atl_pack(&atl_preview_answer(&preview)->base, &arena);
+    const ProtobufCBinaryData packed = atl_pack(&answer.base, &arena);
+    return atl_write_all(STDOUT_FILENO, packed.data, packed.len) ? 0 : 1;
+}
+
 int atl_task_main(int argc, char **argv, const struct atl_task_type *types, size_t count)
 {
     struct atl_task task = {0};
     struct atl_error err = {0};
-    if (!parse_arguments(&task, argc, argv) || fcntl(LOCK_FD, F_SETFD, FD_CLOEXEC) != 0) {
+    const bool is_complete = parse_arguments(&task, argc, argv);
+    if (is_complete && atl_text_ends(task.dir, ATL_TASK_PREVIEW)) /* a folder ends with a colon */
+        return run_preview(&task, ATL_FIND(types, count, type, task.dir));
+    if (!is_complete || fcntl(LOCK_FD, F_SETFD, FD_CLOEXEC) != 0) {
         (void)fprintf(stderr, "--task is internal: only the agent may use it to start a worker\n");
         return 2;
     }
@@ -441,12 +496,7 @@ int atl_task_main(int argc, char **argv, const struct atl_task_type *types, size
         code = run_task(&task, types, count, &err);
     (void)alarm(0);                   /* it ended in time */
     record_result(&task, code, &err); /* first, because the threads of the bus take milliseconds to end */
-    if (task.bus != NULL)
-        task.close_bus(&task.bus);
-    if (task.directory != NULL)
-        task.free_directory(&task.directory);
-    if (task.loop != NULL)
-        task.free_loop(task.loop);
+    close_calls(&task);
     atl_log_close();
     return 0;
 }

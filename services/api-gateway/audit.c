@@ -6,6 +6,7 @@
 #include "http/core/h1.h"
 #include "io/log.h"
 #include "pure/audit.h"
+#include "pure/preview.h"
 #include "pure/url.h"
 
 #define RECORD_DEADLINE (10 * ATL_SECOND)
@@ -99,7 +100,10 @@ static void record(const struct gateway_call *call, int status, const char *path
 
 void gateway_audit(const struct gateway_call *call, int status, const char *reason)
 {
-    if (call->verb == ATL_GET && (status != 401 || call->credential.kind == GATEWAY_NO_CREDENTIAL))
+    const bool only_reads = call->verb == ATL_GET ||
+                            (call->match.rpc != NULL &&
+                             atl_preview_is_chosen(call->match.rpc, call->params.items, call->params.count));
+    if (only_reads && (status != 401 || call->credential.kind == GATEWAY_NO_CREDENTIAL))
         return;
     char path[512];
     char user[GATEWAY_USER_MAX];

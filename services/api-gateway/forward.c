@@ -116,7 +116,7 @@ static void on_site_answer(struct gateway_call *call, const struct atl_reply *re
         pass_answer(call, answer);
 }
 
-/* A null in a JSON body is no parameter. */
+/* A null in a JSON body is no parameter. But the site must refuse it as `preview`, like this node. */
 static void write_form(const struct gateway_call *call, struct atl_buf *out)
 {
     struct atl_param *given =
@@ -125,6 +125,8 @@ static void write_form(const struct gateway_call *call, struct atl_buf *out)
     for (size_t i = 0; i < call->params.count; i++)
         if (call->params.items[i].value != NULL)
             given[count++] = call->params.items[i];
+        else if (strcmp(call->params.items[i].name, "preview") == 0)
+            given[count++] = (struct atl_param){"preview", ""};
     atl_form_encode(given, count, out);
 }
 

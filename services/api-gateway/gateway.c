@@ -9,6 +9,7 @@
 #include "atoll/access/v1/access.pb-c.h"
 #include "atoll/console/v1/console.atl.h"
 #include "bus/packed.h"
+#include "pure/preview.h"
 #include "pure/reason.h"
 #include "pure/text.h"
 
@@ -289,7 +290,7 @@ static void note_login(struct gateway_call *call, const Atoll__Access__V1__Login
 
 static void on_done(struct gateway_call *call, const struct atl_reply *reply)
 {
-    const struct atl_rpc *rpc = call->match.rpc;
+    const struct atl_rpc *rpc = call->called;
     if (reply->code == ATL_OK) {
         if (gateway_issues_ticket(call))
             note_login(call, (const void *)reply->output);
@@ -360,7 +361,7 @@ static void call_method(struct gateway_call *call)
     else if (call->verb == ATL_GET && call->match.rpc->output->style == ATL_STYLE_LIST)
         call_list(call);
     else
-        gateway_call(call, call->match.rpc, call->input, on_done);
+        gateway_call(call, call->called, call->input, on_done);
 }
 
 bool gateway_resolve_node(struct gateway_call *call)
@@ -408,8 +409,11 @@ void gateway_dispatch(struct gateway_call *call)
         return;
     gateway_cookie_add_params(call);
     gateway_connection_add_params(call);
-    enum atl_code code = atl_params_decode(rpc->input, call->params.items, call->params.count,
-                                           &call->request->arena, &input, &errors);
+    struct atl_preview_choice choice = {rpc, call->params.items, call->params.count};
+    enum atl_code code = atl_preview_choose(&choice, &call->request->arena, &errors);
+    if (code == ATL_OK)
+        code = atl_params_decode(rpc->input, choice.params, choice.count, &call->request->arena, &input,
+                                 &errors);
     if (code == ATL_OK)
         code = atl_validate(rpc->input, input, &errors);
     if (code == ATL_E_UNIMPLEMENTED) {
@@ -423,6 +427,7 @@ void gateway_dispatch(struct gateway_call *call)
         return;
     }
     call->input = input;
+    call->called = choice.rpc;
     if (gateway_events_begin(call))
         return;
     if (call->verb == ATL_GET || gateway_is_login(call))

@@ -98,6 +98,7 @@ struct gateway_call {
     struct gateway_download *download;
     struct gateway_batch *batch;
     const ProtobufCMessage *input; /* decoded from params */
+    const struct atl_rpc *called;  /* for that input: the method of the match, or its preview */
     const char *set_cookie;        /* header of the answer, or NULL */
     const char *error_codes;       /* for the header Atoll-Error, or NULL */
     struct gateway_turn turn;

@@ -326,4 +326,8 @@ int cli_links_report_error(const struct cli_args *args, const struct atl_error *
 int cli_print_completion_script(void);
 int cli_write_man_pages(const struct cli_commands *commands, const char *folder);
 
+/* Prints the answer to --preview (preview.c). Errors: ATL_E_STATE the real call would be refused. */
+ATL_MUST_CHECK enum atl_code cli_preview_print(const struct cli_args *args, const char *json,
+                                               struct atl_error *err);
+
 #endif

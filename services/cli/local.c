@@ -22,6 +22,7 @@
 #include "bus/directory.h"
 #include "channel.h"
 #include "pure/audit.h"
+#include "pure/preview.h"
 #include "pure/text.h"
 
 struct local {
@@ -260,21 +261,24 @@ static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ProtobufCMessage *input = NULL;
     params = add_ssh_connection(rpc, params, &count, &arena);
-    enum atl_code code = atl_params_decode(rpc->input, params, count, &arena, &input, errors);
+    struct atl_preview_choice choice = {rpc, params, count};
+    enum atl_code code = atl_preview_choose(&choice, &arena, errors);
+    if (code == ATL_OK)
+        code = atl_params_decode(rpc->input, choice.params, choice.count, &arena, &input, errors);
     if (code == ATL_OK)
         code = atl_validate(rpc->input, input, errors);
     if (code != ATL_OK)
         return atl_fail(err, code, NULL, "Parameter verification failed.");
-    struct answer answer = {.rpc = rpc, .json = ret_json, .errors = errors, .err = err};
+    struct answer answer = {.rpc = choice.rpc, .json = ret_json, .errors = errors, .err = err};
     struct route route;
     ATL_TRY(find_route(local, rpc, params, count, &route, err));
     bool as_user = rpc->perm != NULL;
     struct atl_call_options options = {.assertion = as_user ? local->assertion : NULL,
                                        .assertion_size = as_user ? local->assertion_size : 0,
                                        .node = route.node};
-    (void)atl_bus_call(route.bus, rpc, input, &options, on_reply, &answer);
+    (void)atl_bus_call(route.bus, choice.rpc, input, &options, on_reply, &answer);
     (void)atl_loop_wait(local->loop, &answer.has_arrived, ATL_NO_TIMEOUT);
-    record_change(local, rpc, input, answer.code);
+    record_change(local, choice.rpc, input, answer.code);
     return answer.code;
 }
 

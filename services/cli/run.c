@@ -12,6 +12,7 @@
 #include "core/ceph.h"
 #include "core/children.h"
 #include "core/link.h"
+#include "pure/preview.h"
 #include "pure/text.h"
 
 static void print_error(const struct atl_error *err, const struct atl_errors *errors)
@@ -214,6 +215,18 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);
 }
 
+/* It skips all steps before and after the call: some ask questions, and some change things. */
+static enum atl_code run_preview(struct cli_args *args, const struct cli_transport *transport,
+                                 struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    ATL_TRY(cli_params_read(args, arena, err));
+    ATL_TRY(cli_node_add(args, transport, arena, err));
+    ATL_TRY(
+        transport->call(transport->self, args->command->rpc, args->params, args->count, &json, errors, err));
+    return cli_preview_print(args, json.data, err);
+}
+
 static enum atl_code list_children(struct cli_args *args, const struct cli_transport *transport,
                                    const struct cli_commands *commands, struct atl_arena *arena,
                                    struct atl_errors *errors, struct atl_error *err)
@@ -250,6 +263,8 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
     enum atl_code code = ATL_OK;
     if (form == CLI_FORM_CHILDREN || args->command == NULL)
         code = list_children(args, transport, commands, arena, &errors, &err);
+    else if (atl_preview_is_chosen(args->command->rpc, args->params, args->count))
+        code = run_preview(args, transport, arena, &errors, &err);
     else if (cli_root_handles(args))
         code = cli_root_run(args, transport, arena, &errors, &err);
     else if (cli_store_handles(args))

@@ -1,6 +1,7 @@
 /* The methods of fleets. They only change what is wanted; the leader does the work. */
 #include "agent.h"
 #include "atoll/fleet/v1/fleet.msg.h"
+#include "pure/preview.h"
 #include "pure/text.h"
 
 static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V1__ListRequest *in,
@@ -67,6 +68,16 @@ static enum atl_code change_fleet(struct atl_oneshot *call, const void *in, stru
     return fleet_answer_change(call, (struct atl_change){.verb = ATL_PUT, .input = in}, err);
 }
 
+static enum atl_code preview_update(struct atl_oneshot *call, const Atoll__Fleet__V1__UpdateRequest *in,
+                                    struct atl_error *err)
+{
+    struct fleet fleet;
+    ATL_TRY(change_fleet(call, in, err)); /* it only checks */
+    ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));
+    fleet_foresee(&fleet, true);
+    return fleet_answer_preview(call, &fleet, err);
+}
+
 /* Commits the head, and with `has_settings` also fleets.cfg. */
 static enum atl_code commit_fleet(const struct fleet_inventory *inventory, const struct fleet *fleet,
                                   bool has_settings, struct atl_error *err)
@@ -97,6 +108,11 @@ static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V
     ATL_TRY(atl_objects_change(
         &inventory.fleets,
         &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base}, err));
+    if (atl_rpc_is_preview(call->rpc)) {
+        fleet.wanted = in->count;
+        fleet_foresee(&fleet, false);
+        return fleet_answer_preview(call, &fleet, err);
+    }
     fleet_resume(&fleet);
     return commit_fleet(&inventory, &fleet, true, err);
 }
@@ -134,6 +150,10 @@ static enum atl_code delete_fleet(struct atl_oneshot *call, const Atoll__Fleet__
         ATL_TRY(require_unused(fleet.members.items[i], err));
     fleet_resume(&fleet);
     fleet.head->is_deleting = true;
+    if (atl_rpc_is_preview(call->rpc)) {
+        fleet_foresee(&fleet, false);
+        return fleet_answer_preview(call, &fleet, err);
+    }
     return commit_fleet(&inventory, &fleet, false, err);
 }
 
@@ -142,7 +162,7 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
 {
     struct fleet fleet;
     ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));
-    const struct fleet_member *member = fleet_find_member(&fleet, in->member);
+    struct fleet_member *member = fleet_find_member(&fleet, in->member);
     if (member == NULL)
         return atl_fail(err, ATL_E_ABSENT, "member", "fleet '%s' has no member '%s'", in->fleet, in->member);
     if (member->record->is_base && !in->keep)
@@ -157,6 +177,11 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
 
     if (fleet.head->is_paused)
         atl_oneshot_warn(call, "the fleet is paused; it creates no successor until you resume it");
+
+    if (atl_rpc_is_preview(call->rpc)) {
+        member->is_changed = !in->keep;
+        return fleet_answer_preview(call, &fleet, err);
+    }
 
     /* Without an id, the next job forgets the member and leaves the guest alone. */
     fleet_enter_phase(member->record, FLEET_REMOVING, fleet.now);
@@ -180,3 +205,7 @@ ATL_ONESHOT(fleet_v1_Fleets_Resume) = {.answer = switch_fleet, .work_any = fleet
 ATL_ONESHOT(fleet_v1_Fleets_Delete) = {.answer = delete_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_ListMembers) = {.answer = list_members};
 ATL_ONESHOT(fleet_v1_Fleets_DeleteMember) = {.answer = delete_member};
+ATL_ONESHOT(fleet_v1_Fleets_ScalePreview) = {.answer = scale_fleet};
+ATL_ONESHOT(fleet_v1_Fleets_UpdatePreview) = {.answer = preview_update};
+ATL_ONESHOT(fleet_v1_Fleets_DeletePreview) = {.answer = delete_fleet};
+ATL_ONESHOT(fleet_v1_Fleets_DeleteMemberPreview) = {.answer = delete_member};

@@ -8,13 +8,16 @@
 #include "atoll/bin/v1/bin.atl.h"
 #include "atoll/bin/v1/record.msg.h"
 #include "atoll/storage/v1/job.pb-c.h"
+#include "atoll/storage/v1/kept.msg.h"
 #include "backup/listing.h"
 #include "backup/server.h"
 #include "content/volume_tasks.h"
 #include "disks/disks.h"
 #include "drivers/bin.h"
 #include "images/download.h"
+#include "pure/bin.h"
 #include "storage.h"
+#include "task/preview.h"
 #include "tools/source.h"
 #include "worker/worker.h"
 
@@ -64,6 +67,56 @@ static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
     ATL_TRY(target.driver->remove(target.storage, &volume, &was_there, err));
     atl_task_log(task, was_there || job->tries_bin ? "Removed volume '%s'" : "Volume '%s' does not exist",
                  job->volid);
+    return ATL_OK;
+}
+
+/* Completes the item of a guest's volume with the answer of the bin. */
+static enum atl_code foresee_bin(struct atl_task *task, const Atoll__Storage__V1__RemoveJob *job,
+                                 struct atl_preview_item *item, struct atl_error *err)
+{
+    Atoll__Storage__V1__ExamineRequest request = pb_storage_examine_request();
+    const ProtobufCMessage *facts = NULL;
+    item->cause = atl_bin_fate_to_cause(job->bin_days == 0 ? ATL_BIN_IS_OFF : ATL_BIN_IS_SKIPPED);
+    if (!job->tries_bin)
+        return ATL_OK;
+    request.volid = job->volid;
+    request.guest = item->vmid;
+    ATL_TRY(atl_task_call(task, &atl_rpc_storage_v1_KeptVolumes_Examine, &request.base, 0,
+                          atl_task_preview(task)->arena, &facts, err));
+    const enum atl_bin_fate fate = atl_bin_judge_volume((const void *)facts);
+    item->cause = atl_bin_fate_to_cause(fate);
+    if (fate != ATL_BIN_IS_KEPT || strstr(job->volid, "-cloudinit") != NULL)
+        return ATL_OK;
+    item->source = "bin";
+    item->until = atl_clock_wall_seconds() + (int64_t)job->bin_days * 24 * 3600;
+    return ATL_OK;
+}
+
+static enum atl_code preview_removal(struct atl_task *task, struct atl_error *err)
+{
+    struct atl_preview *preview = atl_task_preview(task);
+    const Atoll__Storage__V1__RemoveJob *job = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__remove_job, &job, err));
+    struct storage_volume volume;
+    struct storage_target target;
+    struct storage_info info = {0};
+    ATL_TRY(storage_volume_parse(job->volid, "volume", &volume, err));
+    ATL_TRY(storage_task_target(task, job->storage_cfg, volume.storage, preview->arena, &target, err));
+    /* The removal passes a missing volume, and also takes one that cannot be read. */
+    if (target.driver->inspect(target.storage, &volume, &info, NULL) == ATL_E_ABSENT)
+        return ATL_OK;
+    if (info.protected)
+        return atl_fail(err, ATL_E_STATE, NULL, "cannot remove protected archive '%s'", volume.name);
+
+    const bool is_backup = volume.content == STORAGE_BACKUP;
+    struct atl_preview_item item = {.code = is_backup ? "backup" : "volume",
+                                    .vmid = volume.vmid,
+                                    .volid = job->volid,
+                                    .size_bytes = info.used_bytes,
+                                    .time = is_backup ? info.ctime : 0};
+    if (!is_backup && volume.vmid != 0)
+        ATL_TRY(foresee_bin(task, job, &item, err));
+    atl_preview_add_removed(preview, item);
     return ATL_OK;
 }
 
@@ -174,11 +227,13 @@ static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
 }
 
 const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume},
+                                                   {"imgdel-preview", preview_removal},
                                                    {"imgcopy", copy_file},
                                                    {"volcopy", storage_copy_task},
                                                    {"volexport", storage_export_task},
                                                    {"volimport", storage_import_task},
                                                    {"prunebackups", storage_prune_task},
+                                                   {"prunebackups-preview", storage_prune_preview},
                                                    {"download", storage_download_task},
                                                    {"ociregistrypull", storage_download_task},
                                                    {"imageupdate", storage_update_task},

@@ -131,6 +131,23 @@ class Released(unittest.TestCase):
                 rest.wait(rest.post(f"{path}/snapshot", snapname="refused"), LIMIT_S)
             self.testbed.atoll(node, "ct", "unlock", str(200 + node))
 
+    def test_4_the_old_release_refuses_a_preview_and_deletes_nothing(self) -> None:
+        paths = {node: f"/nodes/n{node}/qemu/{160 + node}" for node in (NEW, OLD)}
+        for node in paths:
+            run_task(self.testbed.rest(node), node, "qemu", vmid=160 + node, memory=64)
+        for asked, node, status in ((NEW, OLD, 501), (OLD, OLD, 400), (OLD, NEW, 400)):
+            with self.assertRaisesRegex(ApiError, "preview") as caught:
+                self.testbed.rest(asked).delete(paths[node], preview=1)
+            self.assertEqual(caught.exception.status, status)
+        command = atoll_command(self.testbed.node(NEW).run_dir, "vm", "delete", str(160 + OLD), "--node", f"n{OLD}",
+                                "--preview", build_dir=BUILD)
+        self.assertIn("older version", self.testbed.exec(NEW, *command, check=False).stderr)
+        self.assertEqual(self.testbed.rest(NEW).delete(paths[NEW], preview=1)["lost"][0]["code"], "guest")
+        for node, path in paths.items():
+            tasks = self.get(node, f"/nodes/n{node}/tasks?source=all&vmid={160 + node}")
+            self.assertEqual([task["type"] for task in tasks], ["qmcreate"])
+            self.testbed.rest(node).wait(self.testbed.rest(node).delete(path), LIMIT_S)
+
     def test_4_new_clients_follow_a_task_of_the_old_release(self) -> None:
         self.testbed.exec(NEW, *atoll_command(self.testbed.node(NEW).run_dir, "ct", "stop", str(200 + OLD), build_dir=BUILD))
         run_task(self.testbed.rest(NEW), OLD, f"lxc/{200 + OLD}/status/start")

@@ -194,6 +194,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.guest_identity": ("common/pure/guest_identity.", "common/pure/retention.", COMPUTE + "backup/",
                                  CONFIG + "core/tree/guest_identities.", CONFIG + "view/first_identities.",
                                  STORAGE + "backup/"),
+    "component.previews": ("common/pure/preview.", "common/task/", COMPUTE + "guest/", COMPUTE + "core/guest/reverts.",
+                           OPERATION, STORAGE + "tasks.c", "tools/contract/previews.py"),
     "component.letters": ("common/pure/letters.", "common/pure/codec_guest.c", CONFIG + "core/view/", OPERATION,
                           STORAGE + "drivers/dir"),
     "component.live_settings": (*VM, *CT, SDN + "ports/", "proto/atoll/qemu/", "proto/atoll/lxc/",

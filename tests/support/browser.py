@@ -130,6 +130,20 @@ class Browser:
         """Clicks the button or link with exactly this text or label. An open dialog or menu hides all others."""
         self.act(f"the control {name!r}", lambda: self.run(FIND, f"{within} :is({CONTROLS})", name, True), WebElement.click)
 
+    def read_preview(self) -> str:
+        """Returns the text of the open question, once the server's preview has filled it."""
+        self.find("dialog")
+        self.gone("dialog [role=status]")
+        return self.find("dialog").text
+
+    def agree(self, verb: str, name: str | None = None) -> None:
+        """Answers a question with a preview. It must ask for exactly this name, or for none."""
+        text = self.read_preview()
+        assert (f"Type {name} to confirm" in text) if name else ("to confirm" not in text), text
+        if name:
+            self.fill("dialog .field input", name)
+        self.press(verb, "dialog")
+
     def fill(self, selector: str, text: str) -> None:
         """Replaces the text of a field."""
         self.act(f"the field {selector}", lambda: self.all(selector),

@@ -138,11 +138,9 @@ class Actions(GuestCase):
         page.click("[aria-label=many-new]")
         page.fill(".guest-bar input", "many-7120")
         self.act_on_selection("Delete")
-        self.assertRegex(page.find("dialog").text, r"without any backup: 1 of 3[\s\S]*many-new \(7122\)\s+no backup"
-                                                   r"\s+many-7120 \(7120\)\s+backup 1 min ago\s+many-7121")
+        self.assertRegex(page.read_preview(), r"Lost for good\n7122: The guest[\s\S]*many-new \(7122\)")
         page.inspect("delete-many")
-        page.fill("dialog .field input", "3")
-        page.press("Delete")
+        page.agree("Delete", "3")
         page.find(".notice", "Delete · 3 guests: done")
 
     def test_high_availability_and_maintenance_are_marked(self) -> None:

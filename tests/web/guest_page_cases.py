@@ -21,8 +21,7 @@ class GuestCase(FormCase):
     def delete_shown_guest(self, name: str) -> None:
         self.page.press("More", ".head")
         self.page.press("Delete")
-        self.page.fill("dialog input:not([type=checkbox])", name)
-        self.page.press("Delete")
+        self.page.agree("Delete", name)
         self.page.wait("the list of guests", lambda: self.page.address() == "/guests")
 
 
@@ -170,11 +169,30 @@ class Change(GuestCase):
         self.make_empty_vm(614, scsi0="local:1")
         self.page.press("More", ".head")
         self.page.press("Delete")
-        self.assertRegex(self.page.find("dialog").text, r"Delete vm614 \(614\)\?[\s\S]*Disk scsi0: 1(\.0+)? GiB")
+        self.assertRegex(self.page.read_preview(), r"Delete vm614 \(614\)\?[\s\S]*Disk scsi0, local:614/.* in no backup")
         self.assertFalse(self.page.find("dialog button", "Delete").is_enabled())
         self.page.inspect("guest-delete")
         self.page.press("Cancel")
         self.assertIn(614, self.vmids())
+
+    def test_the_question_shows_a_refusal_before_anything_stops(self) -> None:
+        self.make_empty_vm(646, scsi0="local:0.01", memory=32)
+        rest = self.env.rest
+        rest.wait(rest.post(self.env.path("qemu", 646, "status", "start")))
+        rest.post("/cluster/ha/resources", sid="vm:646", state="ignored", **{"local-disks": 1})
+        self.page.find(".head button", "Shut down")
+        self.page.press("More", ".head")
+        self.page.press("Delete")
+        self.assertRegex(self.page.read_preview(), r"The guest stops.\nIt leaves high availability.")
+        self.page.click("dialog [name=purge]")
+        self.assertRegex(self.page.read_preview(), r"Refused\n.*used in HA resources")
+        self.assertFalse(self.page.find("dialog button", "Delete").is_enabled())
+        self.page.inspect("guest-delete-refused")
+        self.page.click("dialog [name=purge]")
+        self.page.agree("Delete", "vm646")
+        self.page.wait("the deletion", lambda: 646 not in self.vmids())
+        self.assertEqual([task["type"] for task in rest.get(self.env.path("tasks"), vmid=646, source="all")],
+                         ["qmdestroy", "qmstart", "qmcreate"])
 
     def test_the_check_of_a_start_shows_a_fault_until_it_is_mended(self) -> None:
         self.make_empty_vm(645, hostpci0="77:00")

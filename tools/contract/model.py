@@ -5,8 +5,10 @@ from typing import Any
 from google.protobuf import descriptor_pb2, descriptor_pool
 
 import commands
+import deletions
 import indexes
 import presets
+import previews
 from errors import ContractError
 
 FD = descriptor_pb2.FieldDescriptorProto
@@ -154,10 +156,11 @@ class Method:
             if not self.rest.HasField("perm") and (self.path is not None or not self.callers):
                 raise ContractError(f"{self.full_name}: the rest option needs a perm")
             presets.expand_privileges(self.rest.perm, self.input.flat(), self.full_name)
-        elif not self.callers:
+        elif not self.callers and not previews.is_preview(self):
             raise ContractError(f"{self.full_name}: a method needs the option rest or caller")
         self.command = commands.command_of(self)
         self.subpaths = []  # of an index; the contract fills them in
+        self.preview = None  # the service sets it
 
     def is_index(self) -> bool:
         return self.rest is not None and self.rest.HasField("index")
@@ -201,6 +204,7 @@ class Service:
         self.has_deputies = bool(option(proto.options, "has_deputies"))
         self.symbol = symbol("atl_svc_", self.full_name)
         self.methods = [Method(self, m, i, messages) for i, m in enumerate(proto.method)]
+        previews.link(self.methods)
 
 
 class Contract:
@@ -227,6 +231,7 @@ class Contract:
         self.check()
         methods = [method for service in self.services for method in service.methods]
         commands.check(methods)
+        deletions.check(methods)
         indexes.fill(methods)
 
     def expand_presets(self, protos: list[Any]) -> None:

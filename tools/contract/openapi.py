@@ -1,6 +1,7 @@
 """Writes the contract as an OpenAPI 3.1 document, and as the plain list that documents and completion use."""
 import re
 
+import previews
 import variants
 
 EVENT_STREAM = "atoll.events.v1.Events.Read"  # the gateway serves it as server-sent events
@@ -165,6 +166,10 @@ def operation(method):
     answer = {"type": "object", "properties": {"data": message_schema(method.output, True), "warnings": warnings}}
     out["responses"] = {"200": {"description": "Done.", "content": {"application/json": {"schema": answer}}},
                         "default": {"description": "An error; message describes the cause and the remedy."}}
+    if method.preview is not None:
+        out["parameters"].append({"name": "preview", "in": "query", "required": False,
+                                  "schema": {"type": "boolean", "default": False, "description": previews.HELP}})
+        answer["properties"]["data"] = {"anyOf": [answer["properties"]["data"], message_schema(method.preview.output, True)]}
     if method.full_name == EVENT_STREAM:
         out["responses"]["200"]["content"]["text/event-stream"] = {"schema": {"type": "string"}}
         out["parameters"].append({"name": "Last-Event-ID", "in": "header", "required": False, "schema": {"type": "string"}})
@@ -184,7 +189,7 @@ def document(contract):
 def commands(contract):
     """Lists every REST method with its parameters, for documents and for reference."""
     return [{"method": m.full_name, "verb": m.verb, "path": m.path, "summary": m.rest.summary,
-             "server": s.server, "permission": perm_text(m.rest.perm),
+             "server": s.server, "permission": perm_text(m.rest.perm), "preview": m.preview is not None,
              "parameters": [{"name": f.name + ("[n]" if f.given("numbered") else ""), "summary": f.text("summary"),
                              "required": f.required, "unbuilt": f.given("not_implemented")} for f in m.input.flat()]}
             for s in contract.services for m in s.methods if m.path is not None]

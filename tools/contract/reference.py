@@ -5,6 +5,7 @@ from typing import Any
 
 import commands
 import openapi
+import previews
 import web
 
 Json = dict[str, Any]
@@ -61,6 +62,9 @@ def describe_method(method: Any, parts: Json) -> Json:
     if method.path is None:
         return found
     rules = list(all_rules(method.rest.perm))
+    if method.preview is not None:
+        found["fields"].append({"name": "preview", "message": method.input.full_name, "type": "boolean", "help": previews.HELP,
+                                "default": False})
     return {**found, "verb": method.verb.upper(), "path": method.path, "summary": method.rest.summary,
             "task": method.rest.task, "noToken": method.rest.no_token, "upload": method.rest.upload,
             "stream": method.full_name == openapi.EVENT_STREAM, "conditions": conditions(method.rest.perm),

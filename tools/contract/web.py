@@ -52,6 +52,9 @@ def typescript(methods: dict[str, Any]) -> str:
                   f"        in: {type_of(request, TYPESCRIPT_INPUT)};",
                   f"        out: {type_of(openapi.message_schema(method.output, True), TYPESCRIPT)};",
                   "    };"]
+    for preview in [method.preview for method in methods.values() if method.preview is not None][:1]:
+        lines[1:1] = [f"export type Preview = {type_of(openapi.message_schema(preview.output, True), TYPESCRIPT)};",
+                      'export type PreviewItem = NonNullable<Preview["lost"]>[number];']
     return "\n".join([*lines, "}", "export type Method = keyof Api;", ""])
 
 

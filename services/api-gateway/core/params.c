@@ -37,7 +37,9 @@ static enum atl_code add_params(const struct gateway_match *match, const struct 
             }
             continue;
         }
-        if (stronger == NULL || gateway_params_find(stronger, param->name) == NULL)
+        /* preview=0 in the query must not hide preview=1 in the body. Both stay, and are refused. */
+        if (stronger == NULL || gateway_params_find(stronger, param->name) == NULL ||
+            strcmp(param->name, "preview") == 0)
             to->items[to->count++] = *param;
     }
     return code;

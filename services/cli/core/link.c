@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/preview.h"
 #include "pure/text.h"
 
 enum { EXEC_TIMEOUT_S = 30, SECONDS_MAX = 999999999 };
@@ -110,7 +111,8 @@ static void consider_fields(struct search *search, const struct cli_command *com
     if (command == NULL || command->shortcut != NULL)
         return;
     for (const struct atl_field **field = cli_option_fields(command->rpc, arena); *field != NULL; field++)
-        consider_name(search, (*field)->name, ((*field)->flags & ATL_F_NUMBERED) != 0);
+        if (*field != &atl_preview_field) /* --p still stands for --purge */
+            consider_name(search, (*field)->name, ((*field)->flags & ATL_F_NUMBERED) != 0);
 }
 
 enum atl_code cli_link_expand_option(const struct cli_args *args, const char **name, struct atl_arena *arena,

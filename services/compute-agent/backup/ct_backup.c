@@ -134,7 +134,8 @@ static enum atl_code restore_container(struct atl_task *task, struct atl_error *
 }
 
 static const struct atl_task_type tasks[] = {{"vzbackup", compute_ct_task_backup},
-                                             {"vzrestore", restore_container}};
+                                             {"vzrestore", restore_container},
+                                             {"vzrestore-preview", compute_ct_preview_restore}};
 
 static void attach_module(void)
 {

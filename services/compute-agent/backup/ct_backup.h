@@ -21,6 +21,7 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
 
 atl_task_fn compute_ct_task_backup;  /* "vzbackup" */
 atl_task_fn compute_ct_task_restore; /* "vzrestore": over an existing container */
+atl_task_fn compute_ct_preview_restore;
 
 /* One run of atoll-lxc-files and atoll-backup-files. */
 struct compute_ct_transfer {

@@ -13,6 +13,7 @@
 #include "atoll/backup/v1/files.msg.h"
 #include "atoll/lxc/v1/files.msg.h"
 #include "atoll/lxc/v1/helper.msg.h"
+#include "atoll/lxc/v1/lxc.atl.h"
 #include "backup/ct_backup.h"
 #include "core/ct/backup.h"
 #include "core/ct/mount_map.h"
@@ -23,6 +24,7 @@
 #include "core/guest/restore.h"
 #include "ct/hooks.h"
 #include "guest/crash.h"
+#include "guest/preview.h"
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
@@ -297,16 +299,24 @@ static enum atl_code announce_replaced(struct compute_ct_task *worker, struct at
     return compute_bin_announce(&worker->guest, &drop, ret_entries, err);
 }
 
+static enum atl_code open_replaced(struct compute_ct_task *worker, struct atl_task *task,
+                                   struct atl_error *err)
+{
+    ATL_TRY(compute_ct_task_open(worker, task, err));
+    const Atoll__Lxc__V1__State *state = worker->doc.now->state;
+    const bool wants_in_place = worker->spec->create->restore && worker->spec->create->in_place;
+    return compute_ct_check_replace(
+        &worker->doc, worker->vmid, compute_ct_task_is_running(worker, worker->vmid),
+        compute_restore_passes_lock(state->lock, state->unfinished_restore, wants_in_place), err);
+}
+
 enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, err));
+    ATL_TRY(open_replaced(&worker, task, err));
     const Atoll__Lxc__V1__State *state = worker.doc.now->state;
     const bool restores = worker.spec->create->restore;
     const bool wants_in_place = restores && worker.spec->create->in_place;
-    ATL_TRY(compute_ct_check_replace(
-        &worker.doc, worker.vmid, compute_ct_task_is_running(&worker, worker.vmid),
-        compute_restore_passes_lock(state->lock, state->unfinished_restore, wants_in_place), err));
     const struct compute_ct_doc *in_place = wants_in_place ? plan_reuse(&worker) : NULL;
     const char *foreign = list_foreign_volumes(&worker);
     struct atl_bin replaced = {0};
@@ -331,4 +341,53 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
     if (code == ATL_OK && worker.spec->create->lock != NULL && compute_ct_doc_lock(&worker.doc) == NULL)
         code = compute_ct_journal_write(&worker, worker.spec->create->lock, NULL, err);
     return code == ATL_OK ? compute_ct_finish_create(&worker, err) : code;
+}
+
+/* --- the preview --- */
+
+/* Replaces worker->doc as fill_volumes() does, but creates no volume. */
+static enum atl_code foresee_restored(struct compute_ct_task *worker, const struct compute_ct_doc *old,
+                                      bool *ret_is_in_place, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__CreateRequest *create = worker->spec->create;
+    if (!create->restore) {
+        compute_ct_doc_new(create->config, &worker->arena, &worker->doc);
+        return ATL_OK;
+    }
+    ATL_TRY(read_checked(worker, &worker->doc, err));
+    *ret_is_in_place = create->in_place && worker->spec->is_split &&
+                       compute_ct_reuse_volumes(old, worker->vmid, &worker->doc) == NULL;
+    if (!*ret_is_in_place) /* the attempt may have changed it */
+        ATL_TRY(read_checked(worker, &worker->doc, err));
+    return keep_unsaved(worker, old->now->config, err);
+}
+
+enum atl_code compute_ct_preview_restore(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    const struct atl_message *table = &atl_msg_lxc_v1_Config;
+    bool is_in_place = false;
+    size_t count = 0;
+    ATL_TRY(open_replaced(&worker, task, err));
+    struct compute_ct_doc old = worker.doc;
+    ATL_TRY(foresee_restored(&worker, &old, &is_in_place, err));
+
+    char *const *named = compute_ct_doc_volumes(&worker.doc, &count);
+    char **dropped = compute_ct_doc_volumes(&old, &(size_t){0});
+    const char *unfinished = old.now->state->unfinished_restore != NULL ? "incomplete" : NULL;
+    struct compute_preview_loss loss = {.deletion = {.volumes = (const char *const *)dropped},
+                                        .snapshots = compute_ct_snapshots(&old),
+                                        .is_replaced = true,
+                                        .cause = is_in_place ? "in-place" : unfinished};
+    for (char **volid = dropped; *volid != NULL; volid++)
+        if (!compute_cleanup_keeps(named, count, *volid))
+            dropped[loss.deletion.volume_count++] = *volid;
+    const struct compute_reverts reverts = {
+        .vmid = worker.vmid,
+        .table = table,
+        .before = compute_reverts_texts(table, &old.now->config->base, &worker.arena),
+        .after = compute_reverts_texts(table, &worker.doc.now->config->base, &worker.arena),
+        .replaces_volumes = true};
+    return compute_preview_add_restore(&worker.guest, &loss, &reverts, worker.spec->firewall,
+                                       worker.spec->create->start, err);
 }

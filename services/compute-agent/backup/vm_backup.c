@@ -37,7 +37,8 @@ static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
 }
 
 static const struct atl_task_type tasks[] = {{"qmbackup", compute_vm_task_backup},
-                                             {"qmrestore", compute_vm_task_restore}};
+                                             {"qmrestore", compute_vm_task_restore},
+                                             {"qmrestore-preview", compute_vm_preview_restore}};
 
 static void attach_module(void)
 {

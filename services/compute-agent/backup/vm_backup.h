@@ -257,4 +257,6 @@ ATL_MUST_CHECK enum atl_code compute_vm_restore_in_place(struct compute_vm_task 
 void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,
                         const Atoll__Qemu__V1__CreateRequest *in);
 
+atl_task_fn compute_vm_preview_restore;
+
 #endif

@@ -13,12 +13,15 @@
 #include <unistd.h>
 
 #include "atoll/backup/v1/image.msg.h"
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/vm_backup.h"
 #include "core/guest/restore.h"
+#include "core/guest/reverts.h"
 #include "core/vm/restore.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
+#include "guest/preview.h"
 #include "guest/task_bin.h"
 #include "io/fs.h"
 #include "io/random.h"
@@ -524,4 +527,61 @@ enum atl_code compute_vm_task_restore(struct atl_task *task, struct atl_error *e
         return start_restored(worker, err);
     release_id(worker);
     return code;
+}
+
+/* --- the preview --- */
+
+/* Leaves out the volumes that a restore in place overwrites, and those that the restored file names. */
+static struct compute_bin_deletion foresee_dropped(struct compute_vm_task *worker,
+                                                   const struct compute_file *restored, bool is_in_place)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
+    compute_file_write(restored, &text);
+    for (size_t i = 0; is_in_place && i < restore->n_disk; i++) {
+        const struct compute_disk *disk =
+            compute_disk_find(worker->file.main->config, restore->disk[i]->drive, &worker->arena);
+        if (disk != NULL && disk->role == COMPUTE_DISK_DATA)
+            atl_buf_printf(&text, "%s: %s\n", disk->name, disk->volid);
+    }
+    const char **volumes = compute_file_volumes(&worker->file, worker->spec->vmid);
+    size_t count = 0;
+    for (const char **volid = volumes; *volid != NULL; volid++)
+        if (!atl_volid_named(text.data, text.length, *volid))
+            volumes[count++] = *volid;
+    return (struct compute_bin_deletion){.volumes = volumes, .volume_count = count};
+}
+
+enum atl_code compute_vm_preview_restore(struct atl_task *task, struct atl_error *err)
+{
+    static const struct compute_operation checks = {.name = "restore", .check = check_replaced};
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
+    struct compute_op op = compute_vm_op(&worker, &checks);
+    const Atoll__Qemu__V1__Work *spec = worker.spec;
+    ATL_TRY(compute_op_check(&op, err));
+    if (spec->restore->resumes)
+        return ATL_OK;
+
+    const Atoll__Qemu__V1__Config *present = worker.file.main->config;
+    const bool is_in_place =
+        spec->restore->in_place &&
+        compute_in_place_obstacle(&worker.file, spec->vmid, spec->config, spec->restore) == NULL;
+    struct compute_file restored;
+    compute_file_new(&worker.arena, &restored);
+    restored.main->config = spec->config;
+    compute_restore_keep_volumes(present, spec->restore, spec->vmid, &restored);
+    const struct compute_reverts reverts = {
+        .vmid = spec->vmid,
+        .table = &atl_msg_qemu_v1_Config,
+        .before = compute_reverts_texts(&atl_msg_qemu_v1_Config, &present->base, &worker.arena),
+        .after = compute_reverts_texts(&atl_msg_qemu_v1_Config, &spec->config->base, &worker.arena),
+        .replaces_volumes = true};
+    const char *unfinished = worker.file.main->state->unfinished_restore != NULL ? "incomplete" : NULL;
+    const struct compute_preview_loss loss = {.deletion = foresee_dropped(&worker, &restored, is_in_place),
+                                              .snapshots = compute_file_snapshots(&worker.file),
+                                              .is_replaced = true,
+                                              .cause = is_in_place ? "in-place" : unfinished};
+    return compute_preview_add_restore(&worker.guest, &loss, &reverts, spec->restore->firewall, spec->start,
+                                       err);
 }

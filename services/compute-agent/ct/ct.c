@@ -566,7 +566,9 @@ ATL_HANDLERS(lxc_v1_Lxc, struct compute_ct_module, .List_try = compute_ct_rpc_li
              .Reboot = compute_ct_rpc_reboot, .Suspend = compute_ct_rpc_suspend,
              .Resume = compute_ct_rpc_resume, .Resize_try = compute_ct_rpc_resize, .Migrate = migrate,
              .MigratePrecondition = migrate_precondition, .GetInterfaces_try = compute_ct_rpc_get_interfaces,
-             .CheckStart_try = compute_ct_rpc_check_start);
+             .CheckStart_try = compute_ct_rpc_check_start, .CreatePreview = compute_ct_rpc_create,
+             .DeletePreview_try = compute_ct_rpc_delete, .StopPreview = compute_ct_rpc_stop,
+             .ShutdownPreview = compute_ct_rpc_shutdown);
 
 static void serve_methods(struct compute_ct_module *module)
 {

@@ -13,6 +13,7 @@
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 #include "guest/owner.h"
+#include "guest/preview.h"
 
 void compute_ct_start_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
                            const Atoll__Lxc__V1__TaskSpec *spec)
@@ -144,22 +145,22 @@ enum atl_code compute_ct_rpc_check_start(struct compute_ct_module *module, struc
 }
 
 /* A task that waits for the container to shut down holds the local lock, which the stop needs. */
-static void meet_shutdown(const struct compute_ct_module *module, struct atl_request *request,
-                          const Atoll__Lxc__V1__StopRequest *in)
+static void meet_shutdown(const struct compute_ct_module *module, struct atl_request *request, uint32_t vmid,
+                          bool overrules)
 {
     size_t count = 0;
     const struct atl_task_info *tasks =
-        compute_guest_active_tasks(module->compute, in->vmid, atl_request_arena(request), &count);
+        compute_guest_active_tasks(module->compute, vmid, atl_request_arena(request), &count);
     for (size_t i = 0; i < count; i++) {
         struct atl_error error = {0};
         if (strcmp(tasks[i].parts.type, "vzshutdown") != 0 && strcmp(tasks[i].parts.type, "vzreboot") != 0)
             continue;
-        if (!in->has_overrule_shutdown || !in->overrule_shutdown) {
+        if (!overrules) {
             atl_request_warn(
                 request,
                 "CT %" PRIu32
                 " is shutting down, and the stop waits for that; overrule-shutdown=1 ends the shutdown",
-                in->vmid);
+                vmid);
             return;
         }
         if (atl_task_stop(module->compute->reader, tasks[i].upid, &error) != ATL_OK)
@@ -175,7 +176,11 @@ void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *r
         !require_unlocked(module, request, in->vmid, in->has_skiplock && in->skiplock, &doc) ||
         reject_if_redundant(module, request, in->vmid, false))
         return;
-    meet_shutdown(module, request, in);
+    if (atl_request_is_preview(request)) {
+        compute_preview_reply_stop(module->compute, request, &compute_ct_kind, in->vmid);
+        return;
+    }
+    meet_shutdown(module, request, in->vmid, in->overrule_shutdown);
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     spec->hookscript = doc.now->config->hookscript;
     pb_lxc_task_spec_set_applies_pending(spec, compute_ct_doc_has_pending(&doc));
@@ -193,6 +198,10 @@ void compute_ct_rpc_shutdown(struct compute_ct_module *module, struct atl_reques
                                               .spare = in->has_forcestop && !in->forcestop};
     if (compute_ha_forward(module->compute, request, &params) || !require_running(module, request, in->vmid))
         return;
+    if (atl_request_is_preview(request)) {
+        compute_preview_reply_stop(module->compute, request, &compute_ct_kind, in->vmid);
+        return;
+    }
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     spec->has_timeout_s = in->has_timeout;
     spec->timeout_s = in->timeout;
@@ -262,6 +271,8 @@ enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl
     spec->remove = &copy;
     pb_lxc_task_spec_set_purge_jobs(spec, in->purge);
     pb_lxc_task_spec_set_force(spec, force);
+    if (force && !atl_request_is_preview(request))
+        meet_shutdown(module, request, in->vmid, true);
     compute_ct_start_task(module, request, "vzdestroy", spec);
     return ATL_OK;
 }

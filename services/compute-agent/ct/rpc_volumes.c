@@ -242,7 +242,9 @@ ATL_HANDLERS(lxc_v1_LxcVolumes, struct compute_ct_module, .ListSnapshots_try = c
              .UpdateSnapshot_try = compute_ct_rpc_update_snapshot,
              .DeleteSnapshot = compute_ct_rpc_delete_snapshot, .Rollback_try = compute_ct_rpc_roll_back,
              .GetFeature_try = compute_ct_rpc_feature, .Clone_try = compute_ct_rpc_clone,
-             .Template_try = rpc_template, .MoveVolume_try = rpc_move_volume, .Repair_try = rpc_repair);
+             .Template_try = rpc_template, .MoveVolume_try = rpc_move_volume, .Repair_try = rpc_repair,
+             .DeleteSnapshotPreview = compute_ct_rpc_delete_snapshot,
+             .RollbackPreview_try = compute_ct_rpc_roll_back);
 
 void compute_ct_volumes_serve(struct compute_ct_module *module)
 {

@@ -18,6 +18,7 @@
 #include "guest/hook.h"
 #include "guest/task_volumes.h"
 #include "io/loop.h"
+#include "task/preview.h"
 
 enum { MAP_FIRST = 100000, MAP_COUNT = 65536 };
 
@@ -48,6 +49,8 @@ enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker, stru
 
 enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err)
 {
+    if (atl_task_preview(worker->task) != NULL) /* it must disturb no task and no replication */
+        return ATL_OK;
     ATL_TRY(compute_ct_hooks.interrupt_replica(worker, err));
     return compute_ct_lock(&worker->host, worker->vmid, is_task_stopped, worker, &worker->lock_fd, err);
 }

@@ -4,6 +4,7 @@
 #include "core/ct/volume.h"
 #include "ct/journal.h"
 #include "guest/ha.h"
+#include "guest/preview.h"
 #include "guest/purge.h"
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
@@ -71,9 +72,11 @@ static enum atl_code check_no_clones(struct compute_ct_task *worker, struct atl_
     return ATL_OK;
 }
 
-static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, struct atl_error *err)
+/* Learns all refusals before the container is stopped. */
+static enum atl_code check_removal(struct compute_ct_task *worker, bool *ret_runs, struct atl_error *err)
 {
-    struct compute_ct_run run;
+    ATL_TRY(compute_ct_read_config(worker, err));
+    ATL_TRY(compute_guest_check_fleets(worker->task, worker->vmid, err));
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     const char *lock = compute_ct_doc_lock(&worker->doc);
     bool is_retry = compute_guest_lock_is(lock, "destroyed");
@@ -83,17 +86,18 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
         return atl_fail_for(
             err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
             ATL_CODED("ct-protected", "can't remove CT %" PRIu32 " - protection mode enabled"), worker->vmid);
-    if (!worker->driver->running(&worker->host, worker->vmid, &run))
+    *ret_runs = compute_ct_task_is_running(worker, worker->vmid);
+    if (!*ret_runs)
         return config->template_ && !is_retry ? check_no_clones(worker, err) : ATL_OK;
-    if (!force)
+    if (!worker->spec->force)
         return atl_fail_for(
             err, ATL_REASON_CT_RUNS, NULL,
             ATL_CODED("ct-destroy-running", "unable to destroy CT %" PRIu32 " - container is running"),
             worker->vmid);
-    return compute_ct_stop_guest(worker, config->hookscript, err);
+    return ATL_OK;
 }
 
-static enum atl_code delete_into_bin(struct compute_ct_task *worker, bool *ret_is_kept, struct atl_error *err)
+static struct compute_bin_deletion plan_ct_deletion(const struct compute_ct_task *worker)
 {
     const Atoll__Lxc__V1__DeleteRequest *request = worker->spec->remove;
     struct compute_bin_deletion deletion = {.name = worker->doc.now->config->hostname,
@@ -103,6 +107,12 @@ static enum atl_code delete_into_bin(struct compute_ct_task *worker, bool *ret_i
                                                 request != NULL && request->destroy_unreferenced_disks,
                                             .purges = worker->spec->purge_jobs};
     deletion.volumes = (const char *const *)compute_ct_doc_volumes(&worker->doc, &deletion.volume_count);
+    return deletion;
+}
+
+static enum atl_code delete_into_bin(struct compute_ct_task *worker, bool *ret_is_kept, struct atl_error *err)
+{
+    const struct compute_bin_deletion deletion = plan_ct_deletion(worker);
     const enum atl_code code = compute_bin_delete(&worker->guest, &deletion, ret_is_kept, err);
     if (*ret_is_kept)
         worker->driver->clean(&worker->host, worker->vmid);
@@ -115,9 +125,10 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (worker.spec->abandoned)
         return clean_up(&worker, err);
-    ATL_TRY(compute_ct_read_config(&worker, err));
-    ATL_TRY(compute_guest_check_fleets(task, worker.vmid, err));
-    ATL_TRY(check_and_stop(&worker, worker.spec->has_force && worker.spec->force, err));
+    bool runs = false;
+    ATL_TRY(check_removal(&worker, &runs, err));
+    if (runs)
+        ATL_TRY(compute_ct_stop_guest(&worker, worker.doc.now->config->hookscript, err));
     bool is_kept = false;
     ATL_TRY(delete_into_bin(&worker, &is_kept, err));
     if (is_kept)
@@ -138,4 +149,18 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     worker.driver->clean(&worker.host, worker.vmid);
     compute_guest_leave_jobs(task, worker.vmid, worker.spec->purge_jobs);
     return compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
+}
+
+enum atl_code compute_ct_preview_destroy(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    struct compute_preview_loss loss = {0};
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
+    ATL_TRY(check_removal(&worker, &loss.runs, err));
+    loss.deletion = plan_ct_deletion(&worker);
+    loss.snapshots = compute_ct_snapshots(&worker.doc);
+    ATL_TRY(compute_preview_add_loss(&worker.guest, &loss, err));
+    if (worker.spec->remove->purge)
+        compute_preview_add_change(&worker.guest, "leaves-ha");
+    return compute_guest_preview_jobs(task, worker.vmid, worker.spec->purge_jobs, err);
 }

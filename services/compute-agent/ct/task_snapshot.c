@@ -1,11 +1,13 @@
 /* The snapshot tasks of a container, and their hooks for operation/snapshots.h; see journal.h. */
 #include <string.h>
 
+#include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/ct/slots.h"
 #include "ct/journal.h"
 #include "guest/keep_current.h"
 #include "io/loop.h"
+#include "operation/preview.h"
 #include "pure/volid.h"
 
 /* --- freezing --- */
@@ -221,4 +223,45 @@ enum atl_code compute_ct_step_roll_back(struct compute_ct_task *worker, char *co
     struct compute_ct_op ct = compute_ct_op(worker, &compute_rollback_operation, NULL);
     ct.op.snapname = words[0];
     return compute_op_settle(&ct.op, err);
+}
+
+/* --- the previews --- */
+
+static const ProtobufCMessage *previewed_ct_config(struct compute_op *op)
+{
+    const struct compute_ct_task *worker = op->worker;
+    return &worker->doc.now->config->base;
+}
+
+static const char *const *previewed_ct_volumes(struct compute_op *op)
+{
+    const struct compute_ct_task *worker = op->worker;
+    return (const char *const *)compute_ct_doc_volumes(&worker->doc, &(size_t){0});
+}
+
+enum atl_code compute_ct_preview_delete_snapshot(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation, "");
+    ct.op.snapname = worker.spec->snapname;
+    ct.op.force = worker.spec->force;
+    return compute_op_preview_deletion(
+        &(const struct compute_op_preview){.op = &ct.op, .volumes = previewed_ct_volumes}, err);
+}
+
+enum atl_code compute_ct_preview_roll_back(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_rollback_operation, "");
+    ct.op.snapname = worker.spec->snapname;
+    const struct compute_op_preview view = {.op = &ct.op,
+                                            .table = &atl_msg_lxc_v1_Config,
+                                            .config = previewed_ct_config,
+                                            .volumes = previewed_ct_volumes,
+                                            .runs = compute_ct_task_is_running(&worker, worker.vmid),
+                                            .starts = worker.spec->restart,
+                                            .keeps_current_as = worker.spec->keeps_current_as};
+    return compute_op_preview_rollback(&view, err);
 }

@@ -7,6 +7,7 @@
 #include "io/log.h"
 #include "pure/firewall_path.h"
 #include "pure/retired.h"
+#include "task/preview.h"
 #include "tree/bin.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
@@ -197,6 +198,12 @@ void compute_guest_create(const struct compute_guest_create_options *options, co
 {
     struct atl_arena *arena = atl_request_arena(options->request);
     struct reserve_op *op = atl_arena_new(arena, struct reserve_op);
+    if (atl_request_is_preview(options->request)) {
+        struct atl_error error = {0};
+        (void)atl_fail(&error, ATL_E_INVALID, "preview", "only the replacement of a guest has a preview");
+        atl_request_fail(options->request, &error, NULL);
+        return;
+    }
     op->options = *options;
     op->text = atl_arena_strndup(arena, text->data, text->length);
     compute_guest_path(options->kind, options->compute->options.node, options->vmid, op->path);

@@ -13,6 +13,7 @@
 #include "core/guest/ha_list.h"
 #include "core/guest/ha_progress.h"
 #include "core/migration/nodes.h"
+#include "guest/preview.h"
 #include "ha/paths.h"
 #include "pure/codec.h"
 #include "pure/json_write.h"
@@ -147,6 +148,10 @@ bool compute_ha_forward(struct compute_agent *compute, struct atl_request *reque
     const struct atl_principal *principal = atl_request_principal(request);
     if (strcmp(principal->service, "ha-lrm") == 0 || !compute_ha_managed(compute, params->kind, params->vmid))
         return false;
+    if (atl_request_is_preview(request)) { /* only the two ways to stop have one */
+        compute_preview_reply_stop(compute, request, params->kind, params->vmid);
+        return true;
+    }
     Atoll__Ha__V1__HaTask spec = pb_ha_ha_task();
     spec.sid = atl_arena_format(arena, "%s:%" PRIu32, params->kind->ha_type, params->vmid);
     spec.verb = atl_arena_strdup(arena, params->verb);

@@ -3,13 +3,47 @@
 
 #include "atoll/lxc/v1/volumes.atl.h"
 #include "atoll/qemu/v1/volumes.atl.h"
+#include "atoll/storage/v1/volume.atl.h"
 #include "core/guest/schedule.h"
+#include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "pure/cluster_options.h"
 #include "pure/replica_record.h"
+#include "pure/text.h"
 #include "task/wait.h"
 
 enum { DAY_SECONDS = 24 * 3600 };
+
+static int64_t expiry_of(const char *options)
+{
+    return atl_clock_wall_seconds() + (int64_t)(atl_cluster_bin_days(options) ?: 1) * DAY_SECONDS;
+}
+
+static enum atl_code fail_only_newest(struct atl_error *err)
+{
+    return atl_fail(
+        err, ATL_E_STATE, "keep-current",
+        "keep-current: a storage of the guest rolls back only to the newest snapshot; leave the option out");
+}
+
+enum atl_code compute_keep_current_expiry(const struct compute_guest_task *guest, int64_t *ret_time,
+                                          struct atl_error *err)
+{
+    const char *options = NULL;
+    ATL_TRY(compute_bin_read_text(guest, "datacenter.cfg", &options, err));
+    *ret_time = expiry_of(options);
+    return ATL_OK;
+}
+
+enum atl_code compute_keep_current_foresee(struct compute_guest_task *guest, const char *volid,
+                                           struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    ATL_TRY(compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, err));
+    return atl_text_is(info->snapshots, "chain") || atl_text_begins(info->storage_type ?: "", "zfs")
+               ? fail_only_newest(err)
+               : ATL_OK;
+}
 
 enum atl_code compute_keep_current_plan(const struct compute_agent *compute, struct atl_request *request,
                                         const Atoll__Guest__V1__RollbackRequest *in, char **ret_name,
@@ -21,8 +55,7 @@ enum atl_code compute_keep_current_plan(const struct compute_agent *compute, str
     ATL_TRY(atl_authorizer_require(compute->authorizer, atl_request_principal(request),
                                    atl_arena_format(arena, "/vms/%" PRIu32, in->vmid),
                                    (const char *const[]){"VM.Snapshot", NULL}, err));
-    const int64_t days = atl_cluster_bin_days(compute_datacenter_text(compute)) ?: 1;
-    *ret_name = compute_schedule_undo_name(atl_clock_wall_seconds() + days * DAY_SECONDS, arena);
+    *ret_name = compute_schedule_undo_name(expiry_of(compute_datacenter_text(compute)), arena);
     return ATL_OK;
 }
 
@@ -90,7 +123,5 @@ enum atl_code compute_keep_current(struct compute_guest_task *guest, const char 
     ATL_TRY(run_snapshot_task(
         guest, is_vm ? &atl_rpc_qemu_v1_Snapshots_DeleteSnapshot : &atl_rpc_lxc_v1_LxcVolumes_DeleteSnapshot,
         name, err));
-    return atl_fail(
-        err, ATL_E_STATE, "keep-current",
-        "keep-current: a storage of the guest rolls back only to the newest snapshot; leave the option out");
+    return fail_only_newest(err);
 }

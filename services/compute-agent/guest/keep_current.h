@@ -19,4 +19,10 @@ ATL_MUST_CHECK enum atl_code compute_keep_current_plan(const struct compute_agen
 ATL_MUST_CHECK enum atl_code compute_keep_current(struct compute_guest_task *guest, const char *name,
                                                   const char *target, struct atl_error *err);
 
+/* For a preview. Errors: ATL_E_STATE the volume's storage rolls back only to the newest snapshot. */
+ATL_MUST_CHECK enum atl_code compute_keep_current_foresee(struct compute_guest_task *guest, const char *volid,
+                                                          struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_keep_current_expiry(const struct compute_guest_task *guest,
+                                                         int64_t *ret_time, struct atl_error *err);
+
 #endif

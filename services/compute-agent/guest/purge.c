@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/purge.msg.h"
 #include "pure/references.h"
+#include "task/preview.h"
 #include "task/undone.h"
 #include "tree/txn.h"
 
@@ -27,8 +28,21 @@ enum atl_code compute_guest_check_fleets(struct atl_task *task, uint32_t vmid, s
     const enum atl_code code = find_users(task, "fleets.cfg", vmid, &arena, &fleets);
     if (code != ATL_OK)
         return atl_fail(err, code, NULL, "cannot read fleets.cfg");
-    if (fleets.count > 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "guest '%" PRIu32 "' is in use by %s", vmid, fleets.text);
+    return atl_users_check(&fleets, ATL_OBJECT_GUEST, atl_arena_format(&arena, "%" PRIu32, vmid), err);
+}
+
+enum atl_code compute_guest_preview_jobs(struct atl_task *task, uint32_t vmid, bool purges,
+                                         struct atl_error *err)
+{
+    struct atl_preview *preview = atl_task_preview(task);
+    struct atl_users jobs = {0};
+    const enum atl_code code = find_users(task, "jobs.cfg", vmid, preview->arena, &jobs);
+    if (code != ATL_OK)
+        return atl_fail(err, code, NULL, "cannot read jobs.cfg");
+    if (jobs.count > 0)
+        atl_preview_add(preview, ATL_PREVIEW_CHANGES,
+                        (struct atl_preview_item){
+                            .code = purges ? "leaves-job" : "stays-in-job", .vmid = vmid, .name = jobs.text});
     return ATL_OK;
 }
 

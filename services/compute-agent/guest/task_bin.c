@@ -294,29 +294,67 @@ static enum atl_code refuse_placeholder(const struct compute_guest_task *guest, 
                     guest->kind->label, guest->vmid, id);
 }
 
+static enum atl_code begin_judgement(const struct compute_guest_task *guest,
+                                     const struct compute_bin_deletion *deletion,
+                                     struct atl_bin_deletion *ret_judged, struct atl_error *err)
+{
+    const char *options = NULL;
+    ATL_TRY(compute_bin_read_text(guest, "datacenter.cfg", &options, err));
+    *ret_judged =
+        (struct atl_bin_deletion){.days = atl_cluster_bin_days(options),
+                                  .is_for_good = deletion->is_for_good,
+                                  .is_incomplete = compute_guest_lock_is(deletion->lock, "create") ||
+                                                   compute_guest_lock_is(deletion->lock, COMPUTE_BIN_LOCK)};
+    return ATL_OK;
+}
+
+static enum atl_code gather_facts(struct compute_guest_task *guest,
+                                  const struct compute_bin_deletion *deletion,
+                                  struct atl_bin_deletion *judged, struct examined *examined,
+                                  char **ret_firewall, struct atl_error *err)
+{
+    ATL_TRY(compute_guest_read_firewall(guest, ret_firewall, err));
+    ATL_TRY(examine_volumes(guest, deletion, examined, err));
+    judged->file_bytes = guest->file.size + strlen(*ret_firewall ?: "");
+    judged->volumes = examined->facts;
+    judged->volume_count = examined->count;
+    return ATL_OK;
+}
+
+enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
+                                  const struct compute_bin_deletion *deletion,
+                                  struct compute_bin_verdict *ret_verdict, struct atl_error *err)
+{
+    struct examined examined = {0};
+    struct atl_bin_deletion judged = {0};
+    char *firewall = NULL;
+    if (!deletion->is_for_good)
+        ATL_TRY(refuse_placeholder(guest, err));
+    ATL_TRY(begin_judgement(guest, deletion, &judged, err));
+    ATL_TRY(gather_facts(guest, deletion, &judged, &examined, &firewall, err));
+    *ret_verdict =
+        (struct compute_bin_verdict){.fate = atl_bin_judge_guest(&judged),
+                                     .expires = atl_clock_wall_seconds() + (int64_t)judged.days * DAY_S,
+                                     .volids = examined.volids,
+                                     .facts = examined.facts,
+                                     .count = examined.count};
+    return ATL_OK;
+}
+
 enum atl_code compute_bin_delete(struct compute_guest_task *guest,
                                  const struct compute_bin_deletion *deletion, bool *ret_is_kept,
                                  struct atl_error *err)
 {
     struct examined examined = {0};
-    const char *options = NULL;
+    struct atl_bin_deletion judged = {0};
     char *firewall = NULL;
     *ret_is_kept = false;
     if (!deletion->is_for_good)
         ATL_TRY(refuse_placeholder(guest, err));
-    ATL_TRY(compute_bin_read_text(guest, "datacenter.cfg", &options, err));
-    struct atl_bin_deletion judged = {.days = atl_cluster_bin_days(options),
-                                      .is_for_good = deletion->is_for_good,
-                                      .is_incomplete =
-                                          compute_guest_lock_is(deletion->lock, "create") ||
-                                          compute_guest_lock_is(deletion->lock, COMPUTE_BIN_LOCK)};
+    ATL_TRY(begin_judgement(guest, deletion, &judged, err));
     if (atl_bin_judge_guest(&judged) != ATL_BIN_IS_KEPT)
         return ATL_OK;
-    ATL_TRY(compute_guest_read_firewall(guest, &firewall, err));
-    ATL_TRY(examine_volumes(guest, deletion, &examined, err));
-    judged.file_bytes = guest->file.size + strlen(firewall ?: "");
-    judged.volumes = examined.facts;
-    judged.volume_count = examined.count;
+    ATL_TRY(gather_facts(guest, deletion, &judged, &examined, &firewall, err));
     const enum atl_bin_fate fate = atl_bin_judge_guest(&judged);
 
     struct atl_bin_entry entry = {.record = begin_record(guest, deletion, judged.days)};

@@ -29,6 +29,20 @@ ATL_MUST_CHECK enum atl_code compute_bin_delete(struct compute_guest_task *guest
                                                 const struct compute_bin_deletion *deletion,
                                                 bool *ret_is_kept, struct atl_error *err);
 
+/* What compute_bin_delete() would decide. Everything lives in the guest's arena. */
+struct compute_bin_verdict {
+    enum atl_bin_fate fate; /* of the guest */
+    int64_t expires;
+    const char *const *volids; /* its own volumes, each once */
+    const Atoll__Bin__V1__VolumeFacts *const *facts;
+    size_t count;
+};
+/* Changes nothing. It examines the volumes also if the bin is off. */
+ATL_MUST_CHECK enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
+                                                 const struct compute_bin_deletion *deletion,
+                                                 struct compute_bin_verdict *ret_verdict,
+                                                 struct atl_error *err);
+
 /* The volumes that a guest is about to lose. */
 struct compute_bin_drop {
     const char *const *volumes;

@@ -63,10 +63,15 @@ enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err)
                         : "");
 }
 
-enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err)
+enum atl_code compute_op_check(struct compute_op *op, struct atl_error *err)
 {
     ATL_TRY(op->kind->begin(op, err));
-    ATL_TRY(op->operation->check(op, err));
+    return op->operation->check(op, err);
+}
+
+enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err)
+{
+    ATL_TRY(compute_op_check(op, err));
     ATL_TRY(op->kind->lock(op, err));
     compute_op_crash_at(op, "locked");
     enum atl_code code = ATL_OK;

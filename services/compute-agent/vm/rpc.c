@@ -14,6 +14,7 @@
 #include "core/vm/domxml.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
+#include "guest/preview.h"
 #include "io/log.h"
 #include "pure/codec.h"
 #include "pure/hardware.h"
@@ -163,9 +164,8 @@ static enum atl_code build_command_spec(struct compute_vm_module *qemu, struct a
     return ATL_OK;
 }
 
-/* A task that waits for the guest to shut down holds the guest's lock. */
-static void overrule_shutdown(const struct compute_vm_module *qemu, struct atl_request *request,
-                              uint32_t vmid)
+void compute_vm_overrule_shutdown(const struct compute_vm_module *qemu, struct atl_request *request,
+                                  uint32_t vmid)
 {
     size_t count = 0;
     const struct atl_task_info *tasks =
@@ -190,8 +190,12 @@ static void run_command(struct compute_vm_module *qemu, struct atl_request *requ
         return;
     }
     atl_assert(spec != NULL);
+    if (atl_request_is_preview(request)) { /* only the two ways to stop have one */
+        compute_preview_reply_stop(qemu->compute, request, &compute_vm_kind, command->vmid);
+        return;
+    }
     if (command->overrule_shutdown)
-        overrule_shutdown(qemu, request, command->vmid);
+        compute_vm_overrule_shutdown(qemu, request, command->vmid);
     spec->has_skiplock = spec->skiplock = command->skiplock || command->is_hung;
     spec->has_timeout_s = command->has_timeout;
     spec->timeout_s = command->timeout_s;
@@ -458,7 +462,9 @@ ATL_HANDLERS(qemu_v1_Qemu, struct compute_vm_module, .List = compute_vm_list, .C
              .AgentExec = compute_vm_agent_exec, .AgentExecStatus = compute_vm_agent_exec_status,
              .AgentGetOsinfo_any = compute_vm_agent, .AgentShutdown_any = compute_vm_agent,
              .Monitor_try = compute_vm_monitor, .CheckStart_try = handle_check_start,
-             .EnrollEfiKeys_try = handle_efi_keys);
+             .EnrollEfiKeys_try = handle_efi_keys, .CreatePreview = compute_vm_create,
+             .DeletePreview = compute_vm_delete, .StopPreview = handle_stop,
+             .ShutdownPreview = handle_shutdown);
 
 void compute_vm_rpc_serve(struct compute_vm_module *qemu)
 {

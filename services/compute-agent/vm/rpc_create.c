@@ -21,6 +21,7 @@
 #include "pure/codec.h"
 #include "pure/reason.h"
 #include "pure/text.h"
+#include "task/preview.h"
 #include "vm/hooks.h"
 #include "vm/vm.h"
 
@@ -331,7 +332,7 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
         skiplock = true; /* nobody can remove this lock */
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
-    if (compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
+    if (!in->force && compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
         return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL,
                             ATL_CODED("vm-destroy-running", "VM %" PRIu32 " is running - destroy failed"),
                             in->vmid);
@@ -341,6 +342,7 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
     (*ret_spec)->has_purge = (*ret_spec)->purge = forget;
     pb_qemu_work_set_for_good(*ret_spec, compute_guest_skips_bin(request, in->for_good));
     pb_qemu_work_set_purge_jobs(*ret_spec, in->purge);
+    pb_qemu_work_set_force(*ret_spec, in->force);
     (*ret_spec)->has_unreferenced = in->has_destroy_unreferenced_disks;
     (*ret_spec)->unreferenced = in->destroy_unreferenced_disks;
     return ATL_OK;
@@ -356,6 +358,8 @@ static void answer_delete(struct atl_request *request, const ProtobufCMessage *i
         atl_request_fail(request, &error, NULL);
         return;
     }
+    if (in->force && !atl_request_is_preview(request))
+        compute_vm_overrule_shutdown(qemu, request, in->vmid);
     compute_task_reply(qemu->compute, request, "qmdestroy",
                        atl_arena_format(atl_request_arena(request), "%" PRIu32, in->vmid), &spec->base);
 }

@@ -2,6 +2,7 @@
 #include "vm/task.h"
 
 #include "atoll/qemu/v1/work.atl.h"
+#include "task/preview.h"
 #include "vm/hooks.h"
 
 enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker, struct atl_task *task,
@@ -48,18 +49,25 @@ void compute_vm_task_done(struct compute_vm_task *worker)
 
 /* --- lock and file --- */
 
-enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_error *err)
+static enum atl_code check_guest_free(struct compute_vm_task *worker, struct atl_error *err)
 {
-    /* A user gets an error at once if the quorum is missing. A task of the node, such as a boot start, waits.
-     */
-    ATL_TRY(compute_guest_acquire_lock(&worker->guest, worker->spec->user == NULL, err));
     ATL_TRY(compute_vm_read_config(worker, err));
     if (worker->spec->has_skiplock && worker->spec->skiplock)
-        return compute_vm_hooks.interrupt_replica(worker, err);
+        return ATL_OK;
     const char *lock = worker->file.main->state->lock;
     if (worker->passes_lock == NULL || !compute_guest_lock_is(lock, worker->passes_lock))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, lock, err));
-    ATL_TRY(compute_vm_hooks.check_no_readers(worker, err));
+    return compute_vm_hooks.check_no_readers(worker, err);
+}
+
+enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_error *err)
+{
+    if (atl_task_preview(worker->task) != NULL) /* it must disturb no task and no replication */
+        return check_guest_free(worker, err);
+    /* A user gets an error at once if the quorum is missing. A task of the node, such as a boot start, waits.
+     */
+    ATL_TRY(compute_guest_acquire_lock(&worker->guest, worker->spec->user == NULL, err));
+    ATL_TRY(check_guest_free(worker, err));
     return compute_vm_hooks.interrupt_replica(worker, err);
 }
 

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disks.h"
 #include "guest/ha.h"
+#include "guest/preview.h"
 #include "guest/purge.h"
 #include "guest/task_bin.h"
 #include "guest/task_launch.h"
@@ -199,21 +200,25 @@ static enum atl_code check_bases(struct compute_vm_task *worker, struct atl_erro
     return ATL_OK;
 }
 
-static enum atl_code check_destroy(struct compute_vm_task *worker, struct atl_error *err)
+/* Learns all refusals before the guest is stopped. */
+static enum atl_code check_destroy(struct compute_vm_task *worker, bool *ret_runs, struct atl_error *err)
 {
-    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     enum compute_state state = COMPUTE_STOPPED;
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     if (config->has_protection && config->protection)
         return atl_fail_for(
             err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
             ATL_CODED("vm-protected", "can't remove VM %" PRIu32 " - protection mode enabled"),
             worker->spec->vmid);
     ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
-    if (state == COMPUTE_STOPPED)
-        return ATL_OK;
-    return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL,
-                        ATL_CODED("vm-destroy-running", "VM %" PRIu32 " is running - destroy failed"),
-                        worker->spec->vmid);
+    *ret_runs = state != COMPUTE_STOPPED;
+    if (*ret_runs && !worker->spec->force)
+        return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL,
+                            ATL_CODED("vm-destroy-running", "VM %" PRIu32 " is running - destroy failed"),
+                            worker->spec->vmid);
+    ATL_TRY(compute_guest_check_fleets(worker->task, worker->spec->vmid, err));
+    return check_bases(worker, err);
 }
 
 /* Removes the leftovers of a create task that was killed. */
@@ -252,7 +257,7 @@ void compute_vm_remove_run_dir(const struct compute_vm_task *worker)
             compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, notes[i], &arena));
 }
 
-static enum atl_code delete_into_bin(struct compute_vm_task *worker, bool *ret_is_kept, struct atl_error *err)
+static struct compute_bin_deletion plan_vm_deletion(const struct compute_vm_task *worker)
 {
     struct compute_bin_deletion deletion = {.name = worker->file.main->config->name,
                                             .lock = worker->file.main->state->lock,
@@ -263,7 +268,7 @@ static enum atl_code delete_into_bin(struct compute_vm_task *worker, bool *ret_i
                                             .purges = worker->spec->purge_jobs};
     while (deletion.volumes[deletion.volume_count] != NULL)
         deletion.volume_count++;
-    return compute_bin_delete(&worker->guest, &deletion, ret_is_kept, err);
+    return deletion;
 }
 
 static enum atl_code delete_for_good(struct compute_vm_task *worker, struct atl_error *err)
@@ -284,12 +289,13 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *e
     ATL_TRY(compute_vm_task_init(&worker, task, err));
     if (worker.spec->upid != NULL)
         return clean_up(&worker, err);
-    ATL_TRY(compute_vm_lock_guest(&worker, err));
-    ATL_TRY(check_destroy(&worker, err));
-    ATL_TRY(compute_guest_check_fleets(task, worker.spec->vmid, err));
-    ATL_TRY(check_bases(&worker, err));
+    bool runs = false;
+    ATL_TRY(check_destroy(&worker, &runs, err));
+    if (runs)
+        ATL_TRY(compute_vm_stop_guest(&worker, err));
     bool is_kept = false;
-    enum atl_code code = delete_into_bin(&worker, &is_kept, err);
+    const struct compute_bin_deletion deletion = plan_vm_deletion(&worker);
+    enum atl_code code = compute_bin_delete(&worker.guest, &deletion, &is_kept, err);
     if (code == ATL_OK && !is_kept)
         code = delete_for_good(&worker, err);
     compute_vm_release_devices(&worker);
@@ -297,4 +303,18 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *e
         (void)unlink(atl_arena_format(&worker.arena, "/dev/shm/atoll-shm-%" PRIu32, worker.spec->vmid));
     compute_vm_remove_run_dir(&worker);
     return code;
+}
+
+enum atl_code compute_vm_preview_destroy(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    struct compute_preview_loss loss = {0};
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
+    ATL_TRY(check_destroy(&worker, &loss.runs, err));
+    loss.deletion = plan_vm_deletion(&worker);
+    loss.snapshots = compute_file_snapshots(&worker.file);
+    ATL_TRY(compute_preview_add_loss(&worker.guest, &loss, err));
+    if (worker.spec->purge)
+        compute_preview_add_change(&worker.guest, "leaves-ha");
+    return compute_guest_preview_jobs(task, worker.spec->vmid, worker.spec->purge_jobs, err);
 }

@@ -394,6 +394,14 @@ static enum atl_code stop_now(struct compute_vm_task *worker, struct atl_error *
     return code == ATL_E_ABSENT ? ATL_OK : code; /* it has already exited */
 }
 
+enum atl_code compute_vm_stop_guest(struct compute_vm_task *worker, struct atl_error *err)
+{
+    compute_vm_before_stop(worker);
+    ATL_TRY(stop_now(worker, err));
+    finish_stop(worker);
+    return ATL_OK;
+}
+
 static bool may_force(const struct compute_vm_task *worker)
 {
     return worker->spec->has_force_stop && worker->spec->force_stop;

@@ -226,4 +226,8 @@ void compute_vm_accel_close(struct compute_vm_module *qemu);
 /* True if real guests run without KVM on this node. */
 bool compute_vm_emulates(const struct compute_vm_module *qemu);
 
+/* Ends the tasks that wait for the guest to shut down. They hold its lock. */
+void compute_vm_overrule_shutdown(const struct compute_vm_module *qemu, struct atl_request *request,
+                                  uint32_t vmid);
+
 #endif

@@ -10,6 +10,7 @@
 #include "pure/acl_site.h"
 #include "pure/array.h"
 #include "pure/number.h"
+#include "pure/preview.h"
 #include "pure/text.h"
 
 struct definition {
@@ -340,6 +341,8 @@ enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change ch
                         change.type);
     if (change.table == &atl_msg_fleet_v1_UpdateRequest)
         ATL_TRY(fleet_require_unmanaged(settings, err));
+    if (atl_rpc_is_preview(call->rpc))
+        return ATL_OK;
     fleet_txn_put_settings(&txn, &inventory);
     call->task_id = change.id;
     return atl_oneshot_commit(call, &txn, err);

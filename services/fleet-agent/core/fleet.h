@@ -145,6 +145,11 @@ bool fleet_place(struct fleet *fleet, Atoll__Fleet__V1__Record *record);
 
 /* Changes the head and at most FLEET_CHANGES_MAX records, and starts at most `jobs` jobs. */
 void fleet_plan(struct fleet *fleet, size_t jobs);
+/*
+ * For a preview: retires at once the members that the plans retire until the fleet has settled, and marks
+ * them as changed. is_updated: the settings are about to get a new version.
+ */
+void fleet_foresee(struct fleet *fleet, bool is_updated);
 
 /* --- step.c: the job of a member --- */
 

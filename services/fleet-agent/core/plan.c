@@ -281,3 +281,36 @@ void fleet_plan(struct fleet *fleet, size_t jobs)
     keep_number(fleet);
     start_jobs(fleet, jobs);
 }
+
+static bool retire_foreseen(struct fleet *fleet, struct fleet_member *member)
+{
+    fleet->changes = 0; /* any number of passes may follow */
+    return retire(fleet, member);
+}
+
+static bool has_living_clones(const struct fleet *fleet, const struct fleet_member *base)
+{
+    for (size_t i = 0; i < fleet->members.count; i++)
+        if (fleet->members.items[i]->record->source == base->record->vmid &&
+            fleet->members.items[i]->record->phase != FLEET_REMOVING)
+            return true;
+    return false;
+}
+
+void fleet_foresee(struct fleet *fleet, bool is_updated)
+{
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        struct fleet_member *member = fleet->members.items[i];
+        if (fleet->head->is_deleting ||
+            (fleet_is_counted(fleet, member) && (is_updated || fleet_is_outdated(fleet, member))))
+            (void)retire_foreseen(fleet, member);
+    }
+    for (bool goes_on = true; goes_on && take_census(fleet).current > fleet->wanted;)
+        goes_on = retire_foreseen(fleet, choose_surplus(fleet, false));
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        struct fleet_member *member = fleet->members.items[i];
+        if (member->record->is_base && (is_updated || fleet_is_outdated(fleet, member)) &&
+            !has_living_clones(fleet, member))
+            (void)retire_foreseen(fleet, member);
+    }
+}

@@ -23,8 +23,9 @@ static const char *const guest_privileges[] = {"VM.Audit",    "VM.PowerMgmt",   
  * may have only the parameters that are known to need none.
  */
 static const char *const harmless_parameters[] = {
-    "node",  "vmid",  "timeout",   "forceStop",         "snapname", "description", "display-name", "vmstate",
-    "start", "force", "websocket", "generate-password", "serial",   "width",       "height",       "proxy"};
+    "node",         "vmid",    "timeout", "forceStop", "snapname",  "description",
+    "display-name", "vmstate", "start",   "force",     "websocket", "generate-password",
+    "serial",       "width",   "height",  "proxy",     "preview"};
 
 static const char *const filtered_lists[] = {
     "/cluster/resources", "/cluster/tasks",    "/nodes",

@@ -44,4 +44,6 @@ atl_task_fn storage_prune_task;
 void storage_rpc_give_folder(struct storage_agent *agent, struct atl_request *request,
                              const Atoll__Backup__V1__GiveFolderRequest *in); /* store_folder.c */
 
+atl_task_fn storage_prune_preview;
+
 #endif

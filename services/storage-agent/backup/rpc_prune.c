@@ -4,6 +4,7 @@
 #include "backup/listing.h"
 #include "bus/handlers.h"
 #include "pure/codec.h"
+#include "task/preview.h"
 
 static const char *retention_of(struct storage_job *job)
 {
@@ -124,7 +125,8 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
     storage_job_free(job);
 }
 
-ATL_HANDLERS(storage_v1_Pruning, struct storage_agent, .PreviewPrune = handle_preview, .Prune = handle_prune);
+ATL_HANDLERS(storage_v1_Pruning, struct storage_agent, .PreviewPrune = handle_preview, .Prune = handle_prune,
+             .PrunePreview = handle_prune);
 
 void storage_serve_pruning(struct storage_agent *agent)
 {
@@ -156,26 +158,49 @@ static enum atl_code remove_marked(struct atl_task *task, const struct storage_b
     return failed == 0 ? ATL_OK : atl_fail(err, ATL_E_IO, NULL, "%zu backups could not be removed", failed);
 }
 
-enum atl_code storage_prune_task(struct atl_task *task, struct atl_error *err)
+static enum atl_code mark_for_task(struct atl_task *task, struct atl_arena *arena,
+                                   struct storage_backups *backups, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Storage__V1__PruneJob *job = NULL;
     ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__prune_job, &job, err));
-    struct storage_target target;
-    ATL_TRY(storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err));
-    struct storage_backups backups = {.storage = target.storage,
-                                      .driver = target.driver,
-                                      .kind = job->kind,
-                                      .vmid = job->vmid,
-                                      .arena = &arena,
-                                      .only_former = job->only_former,
-                                      .keeps_none = job->keeps_none};
+    struct storage_target *target = atl_arena_new(arena, struct storage_target);
+    ATL_TRY(storage_task_target(task, job->storage_cfg, job->storage, arena, target, err));
+    *backups = (struct storage_backups){.storage = target->storage,
+                                        .driver = target->driver,
+                                        .kind = job->kind,
+                                        .vmid = job->vmid,
+                                        .arena = arena,
+                                        .only_former = job->only_former,
+                                        .keeps_none = job->keeps_none};
     for (size_t i = 0; i < job->n_guest; i++)
-        storage_present_guests_add(&backups.guests, job->guest[i], &arena);
+        storage_present_guests_add(&backups->guests, job->guest[i], arena);
     if (job->keeps_none)
         atl_task_log(task, "removing the backups of former guests");
     else
         atl_task_log(task, "retention: %s", job->retention[0] != '\0' ? job->retention : "keep-all=1");
-    ATL_TRY(storage_backups_list(&backups, job->retention, err));
+    return storage_backups_list(backups, job->retention, err);
+}
+
+enum atl_code storage_prune_task(struct atl_task *task, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_backups backups = {0};
+    ATL_TRY(mark_for_task(task, &arena, &backups, err));
     return remove_marked(task, &backups, err);
+}
+
+enum atl_code storage_prune_preview(struct atl_task *task, struct atl_error *err)
+{
+    struct atl_preview *preview = atl_task_preview(task);
+    struct storage_backups backups = {0};
+    ATL_TRY(mark_for_task(task, preview->arena, &backups, err));
+    for (size_t i = 0; i < backups.count; i++) {
+        const struct storage_backup *backup = &backups.items[i];
+        if (backup->mark == STORAGE_REMOVE)
+            atl_preview_add_removed(preview, (struct atl_preview_item){.code = "backup",
+                                                                       .vmid = backup->vmid,
+                                                                       .volid = backup->volid,
+                                                                       .time = backup->time});
+    }
+    return ATL_OK;
 }

@@ -17,6 +17,7 @@
 #include "pure/text.h"
 #include "remains/remains.h"
 #include "storage.h"
+#include "task/preview.h"
 #include "worker/worker.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -615,10 +616,11 @@ static void start_removal(struct storage_job *job)
     pb_storage_remove_job_set_tries_bin(
         &spec, !remove->for_good && options != NULL && atl_cluster_bin_days(options->bytes) > 0 &&
                    job->volume.vmid != 0 && job->volume.content != STORAGE_BACKUP);
+    pb_storage_remove_job_set_bin_days(&spec, options != NULL ? atl_cluster_bin_days(options->bytes) : 0);
     const char *id = job->volume.vmid != 0
                          ? atl_arena_format(&job->arena, "%u@%s", job->volume.vmid, job->volume.storage)
                          : job->volume.storage;
-    if (remove->has_delay) {
+    if (remove->has_delay && !atl_request_is_preview(job->request)) {
         remove_and_wait(job, &spec.base, id, remove->delay);
         return;
     }
@@ -661,8 +663,8 @@ ATL_HANDLERS(storage_v1_Storage, struct storage_agent, .List = storage_rpc_list,
              .Get = storage_rpc_get, .Update = storage_rpc_update, .Delete = storage_rpc_delete,
              .ListOnNode = rpc_list_on_node, .GetStatus = rpc_get_status, .ListContent = rpc_list_content,
              .Allocate = rpc_allocate, .GetVolume = rpc_get_volume, .UpdateVolume = rpc_update_volume,
-             .DeleteVolume = rpc_delete_volume, .CopyContent = storage_rpc_copy_volume,
-             .Upload = storage_rpc_upload);
+             .DeleteVolume = rpc_delete_volume, .DeleteVolumePreview = rpc_delete_volume,
+             .CopyContent = storage_rpc_copy_volume, .Upload = storage_rpc_upload);
 
 ATL_HANDLERS(storage_v1_UploadStream, struct storage_agent, .Open = storage_rpc_upload_open,
              .Cancel = storage_rpc_upload_cancel);

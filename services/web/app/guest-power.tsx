@@ -27,11 +27,24 @@ function bulkActionOf(verb: Power, guests: Guest[]): Pick<BulkAction, 'verb' | '
 
 async function isWanted(verb: Power, guests: Guest[]): Promise<boolean> {
     if (verb === 'start' || verb === 'resume') return true;
+    // An owner may delete a guest that is off.
+    const calls = (verb === 'stop' || verb === 'shutdown' ? guests.filter(({ owner }) => owner) : []).map(
+        (guest) => (params: Params) => requestGuest(guest, 'POST', `/status/${verb}`, params),
+    );
+    const name = guests.length === 1 ? guests[0].name : String(guests.length);
+    const fields = <GuestNames guests={guests} />;
     return confirm({
         title: t('question', { label: t(verb), guests: nameGuests(guests) }),
         verb: t(verb),
         text: t(`${verb}Loss`),
-        fields: <GuestNames guests={guests} />,
+        fields,
+        ...(calls.length > 0 &&
+            (await import('../ui/preview')).previewed({
+                calls,
+                name,
+                fields,
+                hasOthers: calls.length < guests.length,
+            })),
     });
 }
 

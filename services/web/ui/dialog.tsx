@@ -1,5 +1,5 @@
 // Modal dialogs. The page uses them only to ask before an action.
-import { signal } from '@preact/signals';
+import { signal, type Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { path } from '../app/router';
@@ -19,6 +19,13 @@ export interface Question {
     /** Named form controls. ask() returns their values. */
     fields?: ComponentChildren;
     harmless?: boolean;
+    /** The parts that a preview fills while the question is open; see preview.tsx. */
+    live?: Signal<Partial<Question>>;
+    refusals?: string[];
+    recoverable?: string[];
+    changes?: string[];
+    /** The user cannot agree. */
+    blocked?: boolean;
 }
 
 const pending = signal<{ question: Question; answer: (values: FormData | null) => void } | null>(null);
@@ -65,7 +72,8 @@ export function DialogHost() {
         element.current?.showModal();
     }, [current]);
     if (!current) return null;
-    const { title, verb, otherVerb, text, lost, kept, typeName, fields, harmless } = current.question;
+    const question = { ...current.question, ...current.question.live?.value };
+    const { title, verb, otherVerb, text, lost, kept, typeName, fields, harmless, blocked } = question;
     const finish = (values: FormData | null) => {
         element.current?.close();
         pending.value = null;
@@ -80,13 +88,20 @@ export function DialogHost() {
             <form class="stack" onSubmit={submit}>
                 <h2 id="dialog-title">{title}</h2>
                 {text && <p>{text}</p>}
+                <Consequences title={t('refused')} lines={question.refusals} />
                 <Consequences title={t('lost')} lines={lost} />
+                <Consequences title={t('recoverable')} lines={question.recoverable} />
+                <Consequences title={t('alsoChanges')} lines={question.changes} />
                 <Consequences title={t('kept')} lines={kept} />
                 {fields}
                 {typeName && (
                     <label class="field">
                         {t('typeToConfirm', { name: typeName })}
-                        <input autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />
+                        <input
+                            autocomplete="off"
+                            value={typed}
+                            onInput={(event) => setTyped(event.currentTarget.value)}
+                        />
                     </label>
                 )}
                 <div class="buttons">
@@ -95,7 +110,7 @@ export function DialogHost() {
                     </button>
                     <button
                         class={`btn ${harmless ? 'main' : 'bad'}`}
-                        disabled={!!typeName && typed !== typeName}
+                        disabled={blocked || (!!typeName && typed !== typeName)}
                     >
                         {verb}
                     </button>

@@ -71,6 +71,12 @@ def generate(field: str = "", perm: str = "user: true", more: str = "", as_root:
 
 
 class Generator(unittest.TestCase):
+    def test_a_deletion_needs_a_preview_or_a_reason(self) -> None:
+        with self.assertRaisesRegex(ValueError, "needs the option preview, or a reason"):
+            generate(more=METHOD % 'delete: "/top" cli: "top delete"')
+        with self.assertRaisesRegex(ValueError, "add rpc OtherPreview"):
+            generate(more=METHOD % 'delete: "/top" cli: "top delete" preview: true')
+
     def test_a_field_inherits_and_overrides_its_preset(self) -> None:
         self.assertEqual(generate('preset: "node" summary: "Target."'), generate('format: "pve-node" summary: "Target."'))
 

@@ -46,6 +46,8 @@ static const struct atl_task_type tasks[] = {
     {"qmsnapshot", compute_vm_task_snapshot},
     {"qmdelsnapshot", compute_vm_task_delete_snapshot},
     {"qmrollback", compute_vm_task_rollback},
+    {"qmdelsnapshot-preview", compute_vm_preview_delete_snapshot},
+    {"qmrollback-preview", compute_vm_preview_rollback},
     {"qmsuspend", compute_vm_task_hibernate},
     {"qmclone", compute_vm_task_clone},
     {"qmtemplate", compute_vm_task_template},

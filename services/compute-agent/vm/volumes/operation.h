@@ -115,4 +115,6 @@ compute_op_step_fn compute_vm_check_template;
 atl_task_fn compute_vm_task_snapshot, compute_vm_task_delete_snapshot, compute_vm_task_rollback,
     compute_vm_task_hibernate, compute_vm_task_clone, compute_vm_task_template, compute_vm_task_move_disk;
 
+atl_task_fn compute_vm_preview_delete_snapshot, compute_vm_preview_rollback;
+
 #endif

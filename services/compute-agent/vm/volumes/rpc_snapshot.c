@@ -210,7 +210,8 @@ static void rpc_feature(struct compute_vm_module *qemu, struct atl_request *requ
 
 ATL_HANDLERS(qemu_v1_Snapshots, struct compute_vm_module, .ListSnapshots_try = rpc_list,
              .Snapshot = rpc_snapshot, .DeleteSnapshot = rpc_delete, .GetSnapshotConfig = rpc_get_config,
-             .UpdateSnapshot_try = rpc_update, .Rollback = rpc_rollback, .Feature = rpc_feature);
+             .UpdateSnapshot_try = rpc_update, .Rollback = rpc_rollback, .Feature = rpc_feature,
+             .DeleteSnapshotPreview = rpc_delete, .RollbackPreview = rpc_rollback);
 
 void compute_vm_snapshots_serve(struct compute_vm_module *qemu)
 {

@@ -1,9 +1,11 @@
 /* The snapshot tasks of a VM, and their hooks for operation/snapshots.h. */
 #include <string.h>
 
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/keep_current.h"
 #include "io/random.h"
+#include "operation/preview.h"
 #include "pure/foreign.h"
 #include "pure/volid.h"
 #include "vm/qmp.h"
@@ -312,4 +314,42 @@ enum atl_code compute_vm_task_rollback(struct atl_task *task, struct atl_error *
                                      worker.spec->operation->snapname, err));
     ATL_TRY(compute_vm_operate(&worker, &compute_rollback_operation, err));
     return worker.spec->upid == NULL ? start_after_rollback(&worker, err) : ATL_OK;
+}
+
+/* --- their previews --- */
+
+static const ProtobufCMessage *previewed_vm_config(struct compute_op *op)
+{
+    const struct compute_vm_task *worker = op->worker;
+    return &worker->file.main->config->base;
+}
+
+static const char *const *previewed_vm_volumes(struct compute_op *op)
+{
+    const struct compute_vm_task *worker = op->worker;
+    return compute_file_volumes(&worker->file, worker->spec->vmid);
+}
+
+enum atl_code compute_vm_preview_delete_snapshot(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
+    struct compute_op op = compute_vm_op(&worker, &compute_delete_snapshot_operation);
+    return compute_op_preview_deletion(
+        &(const struct compute_op_preview){.op = &op, .volumes = previewed_vm_volumes}, err);
+}
+
+enum atl_code compute_vm_preview_rollback(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
+    struct compute_op op = compute_vm_op(&worker, &compute_rollback_operation);
+    const struct compute_op_preview view = {.op = &op,
+                                            .table = &atl_msg_qemu_v1_Config,
+                                            .config = previewed_vm_config,
+                                            .volumes = previewed_vm_volumes,
+                                            .runs = compute_vm_is_active(&worker),
+                                            .starts = worker.spec->start,
+                                            .keeps_current_as = worker.spec->keeps_current_as};
+    return compute_op_preview_rollback(&view, err);
 }

@@ -8,6 +8,7 @@ import type { Row } from '../../forms/data';
 import { openPanel } from '../../forms/panel';
 import { Section, type RowAction } from '../../forms/section';
 import { Button } from '../../ui/button';
+import { previewedRemoval } from '../../ui/preview';
 import { t as files } from '../../texts/backup-files';
 import { t } from '../../texts/backups';
 import { BackupFiles } from './backup-files';
@@ -56,10 +57,10 @@ export function backupChanges(node: string) {
             reread: async () => ({ ...(await call(`GET ${CONTENT}/{volume}`, addressOf(row))) }),
         }),
         remove: (row: Row) =>
-            !isOn(row.protected) && {
-                lost: [`${toText(row.volid)}, ${formatValue('size', row.size)}`],
-                call: () => request(`DELETE ${CONTENT}/{volume}`, addressOf(row)),
-            },
+            !isOn(row.protected) &&
+            previewedRemoval(toText(row.vmid) || storageOf(row), (params) =>
+                request(`DELETE ${CONTENT}/{volume}`, { ...params, ...addressOf(row) }),
+            ),
     };
 }
 

@@ -7,18 +7,21 @@ import { FormPanel } from '../../forms/form';
 import { closePanel } from '../../forms/panel';
 import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
+import { previewed } from '../../ui/preview';
 import { t as jobs } from '../../texts/backup-jobs';
 import { t } from '../../texts/backups';
 
 const PRUNE = '/nodes/{node}/storage/{storage}/prunebackups';
-const LISTED_MAX = 20;
 
 function Preview({ rows, params }: { rows: Row[]; params: Values }) {
     const removed = rows.filter((row) => row.mark === 'remove').map((row) => toText(row.volid));
     const count = removed.length;
     const prune = async () => {
-        const lost = count > LISTED_MAX ? [...removed.slice(0, LISTED_MAX), '…'] : removed;
-        if (!(await confirm({ title: t('pruneQuestion', { count }), verb: t('prune'), lost }))) return;
+        const loss = previewed({
+            calls: [(more) => request(`DELETE ${PRUNE}`, { ...params, ...more })],
+            name: params.storage,
+        });
+        if (!(await confirm({ title: t('pruneQuestion', { count }), verb: t('prune'), ...loss }))) return;
         closePanel();
         await runChange(t('prune'), request(`DELETE ${PRUNE}`, params));
     };
@@ -35,9 +38,9 @@ function Preview({ rows, params }: { rows: Row[]; params: Values }) {
 }
 
 export function PrunePanel({ node, storage }: { node: string; storage: string }) {
-    const [previewed, setPreviewed] = useState<Values>({});
+    const [sent, setSent] = useState<Values>({});
     const send = (params: Values) => {
-        setPreviewed(params);
+        setSent(params);
         return request(`GET ${PRUNE}`, params);
     };
     return (
@@ -50,7 +53,7 @@ export function PrunePanel({ node, storage }: { node: string; storage: string })
             effective={{ 'prune-backups': jobs('retentionOfStorage'), vmid: jobs('allGuests') }}
             labels={{ vmid: t('guest') }}
             send={send}
-            result={(rows) => <Preview rows={rows as Row[]} params={previewed} />}
+            result={(rows) => <Preview rows={rows as Row[]} params={sent} />}
             onClose={closePanel}
         />
     );

@@ -7,6 +7,7 @@ import { lacks } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
 import { parseGuestFile } from '../../core/backup';
 import { ownDisks } from '../../core/guest/guest-config';
+import type { Params } from '../../core/request';
 import type { Guest } from '../../core/resource';
 import { isOn, toText, type Values } from '../../core/schema';
 import { Answer } from '../../forms/answer';
@@ -18,6 +19,7 @@ import { Radios } from '../../forms/radios';
 import type { FormNote, FormSpec } from '../../forms/use-form';
 import { confirm } from '../../ui/dialog';
 import { Facts, Loaded } from '../../ui/parts';
+import { previewed } from '../../ui/preview';
 import { t } from '../../texts/backups';
 import { t as common } from '../../texts/common';
 import { t as hardware } from '../../texts/hardware';
@@ -97,10 +99,12 @@ function choiceOfTarget({ node, freeId, original }: Plan): Partial<FormSpec> {
                 findGuest(values.vmid) && { text: t('idInUse', { id: values.vmid }), cure, blocks: true },
             ];
         },
-        question: ({ force }) => {
-            if (!force || !original) return undefined;
+        question: (params) => {
+            if (!params.force || !original) return undefined;
             const title = t('replaceQuestion', { name: nameOf(original) });
-            return { title, verb: t('restore'), text: t('replaceText'), lost: [t('replaceLoss')] };
+            const restore = (more: Params) =>
+                request(`POST /nodes/{node}/${original.type}`, { ...params, ...more });
+            return { title, verb: t('restore'), ...previewed({ calls: [restore], name: original.name }) };
         },
     };
 }

@@ -1,10 +1,11 @@
 // Takes a snapshot of a guest and rolls it back. It tells beforehand if the disks allow no snapshot.
 import { useState } from 'preact/hooks';
-import { requestGuest } from '../../app/guest-calls';
+import { nameGuests, requestGuest } from '../../app/guest-calls';
 import { lacks, may } from '../../app/rights';
 import { isAtollAt } from '../../app/sites';
 import { waitForTask } from '../../app/tasks';
 import { formatOfDisk, isUnused, ownDisks, type Disk } from '../../core/guest/guest-config';
+import type { Params } from '../../core/request';
 import type { Guest } from '../../core/resource';
 import { toValues, type Values } from '../../core/schema';
 import { snapshotTitle } from '../../core/timeline';
@@ -13,7 +14,7 @@ import { FormPanel } from '../../forms/form';
 import { closePanel } from '../../forms/panel';
 import type { FormNote } from '../../forms/use-form';
 import { ask, confirm } from '../../ui/dialog';
-import { formatTime } from '../../words/format';
+import { previewed } from '../../ui/preview';
 import { t } from '../../texts/snapshots';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
@@ -86,39 +87,22 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
 
 export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
     const name = snapshotTitle(snapshot);
-    const runs = guest.status !== 'stopped';
     const canKeep = isAtollAt(guest.site) && may(`/vms/${guest.vmid}`, 'VM.Snapshot');
+    const keep = { name: 'keep-current', label: t('keepCurrent'), checked: true };
+    const start = { name: 'start', label: t('startAfterwards'), checked: guest.status !== 'stopped' };
+    const call = (params: Params) =>
+        requestGuest(guest, 'POST', '/snapshot/{snapname}/rollback', {
+            ...params,
+            snapname: String(snapshot.name),
+        });
     const answer = await ask({
-        title: t('rollBackQuestion', { guest: guest.name, name }),
+        title: t('rollBackQuestion', { guest: nameGuests([guest]), name }),
         verb: t('rollBack'),
-        text: runs ? t('rollBackStops') : undefined,
-        lost: [t('rollBackLoss', { time: formatTime(Number(snapshot.snaptime ?? 0)) })],
-        kept: [t('keptSnapshots')],
-        fields: (
-            <>
-                {canKeep && (
-                    <label class="check">
-                        <input type="checkbox" name="keep-current" defaultChecked />
-                        {t('keepCurrent')}
-                    </label>
-                )}
-                {!snapshot.vmstate && (
-                    <label class="check">
-                        <input type="checkbox" name="start" defaultChecked={runs} />
-                        {t('startAfterwards')}
-                    </label>
-                )}
-            </>
-        ),
+        ...previewed({
+            calls: [call],
+            name: guest.name,
+            options: [...(canKeep ? [keep] : []), ...(snapshot.vmstate ? [] : [start])],
+        }),
     });
-    if (!answer) return;
-    const params = {
-        snapname: String(snapshot.name),
-        start: answer.has('start') ? 1 : undefined,
-        'keep-current': answer.has('keep-current') ? 1 : undefined,
-    };
-    await runChange(
-        `${t('rollBack')} · ${name}`,
-        requestGuest(guest, 'POST', '/snapshot/{snapname}/rollback', params),
-    );
+    if (answer) await runChange(`${t('rollBack')} · ${name}`, call(Object.fromEntries(answer) as Params));
 }

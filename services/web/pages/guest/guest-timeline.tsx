@@ -12,6 +12,7 @@ import { openPanel } from '../../forms/panel';
 import { Section, type RowAction } from '../../forms/section';
 import { Button } from '../../ui/button';
 import { Note } from '../../ui/note';
+import { previewedRemoval } from '../../ui/preview';
 import { t as jobs } from '../../texts/backup-jobs';
 import { t as backups } from '../../texts/backups';
 import { t } from '../../texts/snapshots';
@@ -78,11 +79,10 @@ function TimelineSection({ guest }: GuestProps) {
         first: ['display-name', 'description'],
         reread: async () => row,
     });
-    const removeSnapshot = (row: Row) => ({
-        lost: [t('lostSnapshot')],
-        kept: [t('keptGuest')],
-        call: () => requestGuest(guest, 'DELETE', '/snapshot/{snapname}', snapshot(row)),
-    });
+    const removeSnapshot = (row: Row) =>
+        previewedRemoval(toText(row.name), (params) =>
+            requestGuest(guest, 'DELETE', '/snapshot/{snapname}', { ...params, ...snapshot(row) }),
+        );
     return (
         <Section
             title={t('timeline')}

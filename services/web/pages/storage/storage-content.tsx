@@ -1,17 +1,17 @@
 // The volumes of one type on a storage.
-import { call } from '../../app/api';
+import { call, request } from '../../app/api';
 import { store } from '../../app/resources';
 import { lacks, may } from '../../app/rights';
 import { query } from '../../app/router';
 import { toText } from '../../core/schema';
 import { isHypervisor } from '../../core/storage-types';
-import { formatValue } from '../../forms/answer';
 import type { Row } from '../../forms/data';
 import { openPanel } from '../../forms/panel';
 import { labelOf } from '../../forms/schema';
 import { Section } from '../../forms/section';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/parts';
+import { previewedRemoval } from '../../ui/preview';
 import { t as forms } from '../../texts/forms';
 import { t as gallery } from '../../texts/gallery';
 import { t as imports } from '../../texts/machine-import';
@@ -57,7 +57,9 @@ export function StorageContent(target: UploadTarget) {
     };
     const removal = (row: Row) => ({
         title: forms('deleteQuestion', { name: nameOf(row) }),
-        lost: [`${toText(row.volid)}, ${formatValue('size', row.size)}`],
+        ...previewedRemoval(nameOf(row), (params) =>
+            request(`DELETE ${CONTENT}/{volume}`, { ...params, node, storage, volume: toText(row.volid) }),
+        ),
         text: row.vmid ? t('ownedVolume', { vmid: toText(row.vmid) }) : undefined,
     });
     return (

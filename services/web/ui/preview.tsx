@@ -1,0 +1,152 @@
+// Turns the server's preview of a call into the question before it.
+import { signal, type Signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { ApiError, describeError } from '../app/api';
+import { say } from '../app/messages';
+import { runEach } from '../core/bulk';
+import type { Params } from '../core/request';
+import type { Preview, PreviewItem } from '../gen/api';
+import { t } from '../texts/preview';
+import { formatBytes, formatTime } from '../words/format';
+import type { Question } from './dialog';
+
+const CALLS_AT_ONCE = 4;
+const LINES_MAX = 12;
+
+export interface PreviewedOption {
+    /** The name of a boolean parameter. */
+    name: string;
+    label: string;
+    checked?: boolean;
+}
+
+export interface Previewed {
+    /** Each makes one of the calls, with these further parameters. */
+    calls: ((params: Params) => Promise<unknown>)[];
+    /** The user must type it if something is lost for good. */
+    name: string;
+    /** Boxes. The question follows them. */
+    options?: PreviewedOption[];
+    fields?: ComponentChildren;
+    /** The action also makes calls without a preview, so the refusal of all of these does not end it. */
+    hasOthers?: boolean;
+}
+
+function describe(item: PreviewItem, withId: boolean): string {
+    const { code, source, cause, vmid, size, time, until } = item;
+    const values = {
+        name: item.name ?? '',
+        volid: item.volid ?? '',
+        before: item.before ?? t('unset'),
+        after: item.after ?? t('unset'),
+        time: formatTime(time ?? 0),
+        until: formatTime(until ?? 0),
+    };
+    const known = (key: string) => t.has(key) && t(key as Parameters<typeof t>[0], values);
+    const thing = known(code === 'state' && time ? 'item-state-since' : `item-${code}`);
+    if (!thing) return item.text ?? '';
+    const way = source ? known(`source-${source}`) : code === 'disk' && t('noBackup');
+    const parts = [size ? `${thing} (${formatBytes(size)})` : thing, way, !source && known(`cause-${cause}`)];
+    return `${withId && vmid ? `${vmid}: ` : ''}${parts.filter(Boolean).join(' · ')}`;
+}
+
+function shorten(lines: string[]): string[] {
+    const rest = lines.length - LINES_MAX;
+    return rest > 1 ? [...lines.slice(0, LINES_MAX), t('more', { count: rest })] : lines;
+}
+
+/** A node of an older version, or Proxmox VE, refuses the parameter. */
+function lacksPreview(error: unknown): boolean {
+    return error instanceof ApiError && (error.status === 501 || 'preview' in error.fields);
+}
+
+async function readQuestion(
+    { calls, name, hasOthers }: Previewed,
+    params: Params,
+): Promise<Partial<Question>> {
+    const previews: Preview[] = [];
+    const failures = await runEach([...calls.entries()], CALLS_AT_ONCE, async ([index, call]) => {
+        previews[index] = (await call({ ...params, preview: 1 })) as Preview;
+    });
+    const isDenied = (error: unknown) => error instanceof ApiError && error.status === 403;
+    const errors = failures.map(({ error }) => error);
+    const unknown = errors
+        .filter((error) => !isDenied(error))
+        .map((error) =>
+            lacksPreview(error) ? t('noPreview') : t('unknown', { reason: describeError(error) }),
+        );
+    const refusals = [
+        ...errors.filter(isDenied).map(describeError),
+        ...previews.flatMap((preview) => (preview.refusals?.length ? say(preview.refusals[0].text ?? '') : [])),
+    ];
+    const lines = (part: keyof Preview) =>
+        previews.flatMap((preview) => preview[part] ?? []).map((item) => describe(item, calls.length > 1));
+    const lost = [...new Set(unknown), ...lines('lost')];
+    return {
+        refusals: shorten(refusals),
+        lost: shorten(lost),
+        recoverable: shorten(lines('recoverable')),
+        changes: shorten(lines('changes')),
+        typeName: lost.length ? name : undefined,
+        blocked: refusals.length === calls.length && !hasOthers,
+    };
+}
+
+function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Question>> }) {
+    const { options = [], fields } = spec;
+    const [chosen, setChosen] = useState(() =>
+        options.filter(({ checked }) => checked).map(({ name }) => name),
+    );
+    const [isReading, setReading] = useState(true);
+    useLayoutEffect(() => {
+        let isCurrent = true;
+        setReading(true);
+        live.value = { ...live.peek(), blocked: true };
+        void readQuestion(spec, Object.fromEntries(chosen.map((name) => [name, 1]))).then((question) => {
+            if (!isCurrent) return;
+            live.value = question;
+            setReading(false);
+        });
+        return () => (isCurrent = false);
+    }, [spec, live, chosen]);
+    const toggle = (name: string, isOn: boolean) =>
+        setChosen(isOn ? [...chosen, name] : chosen.filter((other) => other !== name));
+    return (
+        <>
+            {fields}
+            {options.length > 0 && (
+                <div>
+                    {options.map(({ name, label }) => (
+                        <label class="check">
+                            <input
+                                type="checkbox"
+                                name={name}
+                                value="1"
+                                checked={chosen.includes(name)}
+                                onChange={(event) => toggle(name, event.currentTarget.checked)}
+                            />
+                            {label}
+                        </label>
+                    ))}
+                </div>
+            )}
+            {isReading && (
+                <p class="muted" role="status">
+                    {t('reading')}
+                </p>
+            )}
+        </>
+    );
+}
+
+/** Returns the parts of a question for ask() or a section. The previews begin when the question opens. */
+export function previewed(spec: Previewed): Pick<Question, 'lost' | 'live' | 'fields'> {
+    const live = signal<Partial<Question>>({ blocked: true });
+    return { lost: [], live, fields: <PreviewFields key={spec} {...{ spec, live }} /> };
+}
+
+/** Returns the removal of a section's row by one call. */
+export function previewedRemoval(name: string, call: Previewed['calls'][number]) {
+    return { ...previewed({ calls: [call], name }), call: () => call({}) };
+}

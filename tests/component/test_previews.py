@@ -1,0 +1,317 @@
+#!/usr/bin/python3
+"""A preview changes nothing, and names exactly what the real call then removes or stops. The contract supplies the methods."""
+import json
+import os
+import time
+import unittest
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, ClassVar
+
+import support_path  # noqa: F401
+from support.cases import NodeCase, Row, finish_task
+from support.deploy import guests
+from support.paths import BUILD
+from support.rest import ApiError, TaskError
+from support.wait import wait_for_api
+
+TINY = 4 / 1024  # GiB
+ID = 100
+Thing = tuple[Any, ...]
+METHODS = {row["method"].removeprefix("atoll.").replace(".v1", ""): row
+           for row in json.loads(Path(BUILD, "gen/contract.json").read_text(encoding="utf-8"))}
+MARKED = sorted(name for name, row in METHODS.items() if row["preview"])
+
+
+def thing_of(item: Row) -> Thing | None:
+    """Returns what an item says is removed or stopped, in the form of PreviewCase.things()."""
+    code = item["code"]
+    if code in ("disk", "volume", "backup", "cloud-init"):
+        return "volume", item["volid"]
+    if code == "snapshot":
+        return code, item["vmid"], item["name"]
+    return (code.replace("member", "guest"), item["vmid"]) if code in ("guest", "member", "stop") else None
+
+
+def codes(preview: Row, part: str) -> list[str]:
+    return [" ".join(filter(None, (item["code"], item.get("name")))) for item in preview[part]]
+
+
+class PreviewCase(NodeCase):
+    BIN_DAYS: ClassVar[int] = 0
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.env.set_up_storage()
+        cls.rest.put("/cluster/options", bin=cls.BIN_DAYS)
+        for name, content in (("one", "images,rootdir"), ("saved", "backup")):  # the space of this machine must not count
+            cls.shell(f"mkdir -p /srv/{name}; mount -t tmpfs -o size=1g,mode=755 none /srv/{name}")
+            cls.rest.post("/storage", storage=name, type="dir", path=f"/srv/{name}", content=content)
+
+    def tearDown(self) -> None:
+        for fleet in self.rest.get("/cluster/fleets"):
+            self.rest.wait(self.rest.delete(f"/cluster/fleets/{fleet['fleet']}", force=1), 120)
+        for kind in ("qemu", "lxc"):
+            for row in sorted(self.rest.get(self.env.path(kind)), key=lambda row: row.get("template", 0)):
+                self.rest.wait(self.rest.delete(self.env.path(kind, row["vmid"]), force=1, purge=1, **{"for-good": 1}))
+        self.rest.wait(self.rest.delete("/cluster/bin", all=1))
+        self.shell("rm -rf /srv/one/images/* /srv/saved/dump/*")
+
+    def make(self, kind: str, start: bool = False, **more: Any) -> None:
+        if kind == "lxc":
+            self.env.make_ct(ID, start, rootfs="one:0.1", net0="name=eth0,bridge=vmbr0", **more)
+            return
+        self.task("qemu", vmid=ID, memory=32, vga="none", scsi0=f"one:{TINY},format=qcow2", ide2="one:cloudinit",
+                  net0="virtio,bridge=vmbr0", start=int(start), **more)
+
+    def add_disk(self, kind: str) -> None:
+        disk = {"scsi1": f"one:{TINY},format=qcow2"} if kind == "qemu" else {"mp0": "one:0.02,mp=/data,backup=1"}
+        self.rest.put(self.env.path(kind, ID, "config"), **disk)
+
+    def save(self) -> str:
+        before = self.volumes("saved")
+        time.sleep(1)  # the name of a backup has only seconds
+        self.back_up(ID, "saved", mode="stop", remove=0)
+        return (set(self.volumes("saved")) - set(before)).pop()
+
+    def preview(self, verb: str, path: str, /, **params: Any) -> Row:
+        return dict(self.rest.call(verb, self.env.path(path), {**params, "preview": 1}))
+
+    def things(self) -> set[Thing]:
+        found: set[Thing] = {("volume", volid) for storage in ("one", "saved") for volid in self.volumes(storage)}
+        for kind in ("qemu", "lxc"):
+            for vmid in (row["vmid"] for row in self.rest.get(self.env.path(kind))):
+                found |= {("guest", vmid), *(("snapshot", vmid, row["name"]) for row in self.rest.get(
+                    self.env.path(kind, vmid, "snapshot")) if row["name"] != "current")}
+                found |= {("stop", vmid)} if self.status(kind, vmid)["status"] == "running" else set()
+        return found
+
+    def traces(self) -> list[Any]:
+        """Returns all that a call could leave."""
+        return [self.things(), self.rest.get("/cluster/changes"), self.rest.get("/cluster/bin"),
+                {row["upid"] for row in self.rest.get(self.env.path("tasks"), source="all", limit=1000)},
+                self.shell("find /srv/one /srv/saved -printf '%p\\n' | sort; cd /srv/saved; find . -type f -printf '%s %T@\\n'")]
+
+
+class Generated(PreviewCase):
+    """Each case prepares a guest, and returns the parameters of the call."""
+
+    def case_delete(self, kind: str) -> Row:
+        self.make(kind)
+        self.task(f"{kind}/{ID}/snapshot", snapname="old")
+        self.add_disk(kind)
+        self.rest.post(self.env.path("storage/one/content"), vmid=ID, filename=f"vm-{ID}-disk-9.raw", size="1M")
+        self.task(f"{kind}/{ID}/status/start")
+        return {"force": 1, "destroy-unreferenced-disks": int(kind == "qemu")}
+
+    def case_create(self, kind: str) -> Row:
+        self.make(kind)
+        backup = self.save()
+        self.task(f"{kind}/{ID}/snapshot", snapname="old")
+        self.add_disk(kind)
+        return {"force": 1, **({"archive": backup} if kind == "qemu" else {"ostemplate": backup, "restore": 1, "storage": "one"})}
+
+    def case_stop(self, kind: str) -> Row:
+        self.make(kind, start=True)
+        return {}
+
+    def case_shutdown(self, kind: str) -> Row:
+        return {**self.case_stop(kind), "timeout": 1, "forceStop": 1}
+
+    def case_rollback(self, kind: str) -> Row:
+        self.make(kind)
+        self.task(f"{kind}/{ID}/snapshot", snapname="old")
+        self.add_disk(kind)
+        self.task(f"{kind}/{ID}/status/start")
+        return {"snapname": "old"}
+
+    def case_deletesnapshot(self, kind: str) -> Row:
+        self.make(kind, start=kind == "qemu")
+        self.task(f"{kind}/{ID}/snapshot", snapname="old", **({"vmstate": 1} if kind == "qemu" else {}))
+        self.task(f"{kind}/{ID}/snapshot", snapname="new")
+        return {"snapname": "old"}
+
+    def case_deletevolume(self, _: str) -> Row:
+        for number in (0, 1):
+            volid = self.rest.post(self.env.path("storage/one/content"), vmid=ID, filename=f"vm-{ID}-disk-{number}.raw", size="1M")
+        return {"storage": "one", "volume": volid}
+
+    def case_prune(self, _: str) -> Row:
+        self.make("qemu")
+        protected = [self.save() for _ in range(3)][0]
+        self.rest.put(self.env.path("storage/saved/content", protected), protected=1)
+        return {"storage": "saved", "prune-backups": "keep-last=1"}
+
+    def case_fleet(self, method: str) -> Row:
+        self.make("qemu")
+        self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=1 if method == "update" else 2, **{"from": ID}), 120)
+        member = self.rest.get("/cluster/fleets/web/members")[0]["name"]
+        if method == "deletemember":
+            self.rest.post("/cluster/fleets/web/pause")  # a successor could get the same id
+        return {"fleet": "web", **{"scale": {"count": 1}, "update": {}, "delete": {}, "deletemember": {"member": member}}[method]}
+
+    def check_method(self, name: str) -> None:
+        area, _, method = name.lower().split(".")
+        params = self.case_fleet(method) if area == "fleet" else getattr(self, f"case_{method}")(area)
+        verb, pattern = METHODS[name]["verb"].upper(), METHODS[name]["path"]
+        params |= {"vmid": ID} if area in ("qemu", "lxc") else {}
+        path = pattern.format(node=self.env.name, **params)
+        params = {key: value for key, value in params.items() if f"{{{key}}}" not in pattern}
+        wait_for_api("the end of all tasks", 60, lambda: not self.rest.get(self.env.path("tasks"), source="active"))
+
+        before = self.traces()
+        preview = self.rest.call(verb, path, {**params, "preview": 1})
+        self.assertEqual(self.traces(), before)
+        self.assertEqual(preview["refusals"], [])
+
+        if upid := self.rest.call(verb, path, {**params, "preview": 0}):
+            finish_task(self.rest, upid)
+        else:
+            wait_for_api("the removal", 60, lambda: params["member"] not in str(self.rest.get("/cluster/fleets/web/members")))
+        items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
+        of_members = {("volume", volid) for item in items if item["code"] == "member" for kind, volid, *_ in before[0]
+                      if kind == "volume" and volid.split("/")[-2].split(":")[-1] == str(item["vmid"])}
+        self.assertEqual({thing_of(item) for item in items} - {None} | of_members, before[0] - self.things(), preview)
+        in_bin = {volid for entry in self.rest.get("/cluster/bin") for volid in entry.get("volume", []) if "cloudinit" not in volid}
+        self.assertEqual({item["volid"] for item in items if item.get("source") == "bin" and "volid" in item}, in_bin)
+        self.assertTrue(items)
+
+
+def make_test(name: str) -> Callable[[Generated], None]:
+    return lambda self: self.check_method(name)
+
+
+for marked in MARKED:
+    setattr(Generated, "test_" + marked.replace(".", "_"), make_test(marked))
+
+
+class GeneratedWithBin(Generated):
+    BIN_DAYS = 3
+
+
+class Answers(PreviewCase):
+    def test_no_method_ignores_the_parameter(self) -> None:
+        self.make("qemu")
+        guest = self.env.path("qemu", ID)
+        before = self.traces()
+        self.refused(400, "preview", self.rest.post, f"{guest}/status/start", preview=1)
+        self.refused(400, "preview", self.rest.post, self.env.path("qemu"), vmid=ID + 1, preview=1)
+        self.refused(400, "preview", self.rest.post, self.env.path("lxc"), vmid=ID + 1, preview=1, rootfs="one:0",
+                     ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}")
+        for query in ("preview=", "preview=maybe", "preview=1&preview=0"):
+            self.refused(400, "once, as 0 or 1", self.rest.delete, f"{guest}?{query}")
+        self.refused(400, "once, as 0 or 1", self.rest.post, f"{guest}/status/stop?preview=0", preview=1)
+        self.refused(400, "preview", self.rest.post, self.env.path("execute"),
+                     commands=json.dumps([{"path": f"qemu/{ID}", "method": "DELETE", "args": {"preview": 1}}]))
+        self.assertEqual(self.traces(), before)
+
+    def test_a_refused_deletion_stops_nothing(self) -> None:
+        def check(code: str, **params: Any) -> None:
+            preview = self.preview("DELETE", f"qemu/{ID}", **params)
+            self.assertEqual([[item["code"] for item in part] for part in preview.values()], [[code], [], [], []])
+            with self.assertRaises((ApiError, TaskError)) as caught:
+                self.rest.wait(self.rest.delete(self.env.path("qemu", ID), **params))
+            self.assertIn(preview["refusals"][0]["text"], str(caught.exception))
+            self.assertEqual(self.status("qemu", ID)["status"], "running")
+
+        self.make("qemu")
+        self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=0, **{"from": ID}))
+        wait_for_api("the fleet's copy", 60, lambda: "lock" not in self.config("qemu", ID))
+        self.task(f"qemu/{ID}/status/start")
+        check("vm-destroy-running")
+        check("object-in-use", force=1)
+        self.rest.wait(self.rest.delete("/cluster/fleets/web"))
+        self.rest.put(self.env.path("qemu", ID, "config"), protection=1)
+        check("vm-protected", force=1)
+        self.rest.put(self.env.path("qemu", ID, "config"), protection=0)
+        self.rest.post("/cluster/ha/resources", sid=f"vm:{ID}", state="ignored", **{"local-disks": 1})
+        check("delete-under-ha", force=1)
+        self.assertEqual(codes(self.preview("DELETE", f"qemu/{ID}", force=1, purge=1), "changes"),
+                         ["cloud-init", "stop", "leaves-ha"])
+
+        self.rest.post("/access/roles", roleid="Remover", privs="VM.Allocate")
+        for user, role, privilege in (("viewer@pve", "PVEAuditor", "VM.Allocate"), ("remover@pve", "Remover", "VM.PowerMgmt")):
+            self.refused(403, privilege, self.client(user, ("/vms", role)).delete, self.env.path("qemu", ID), force=1, preview=1)
+
+    def test_a_template_with_a_linked_clone_and_a_protected_backup_refuse(self) -> None:
+        self.make("qemu")
+        backup = self.save()
+        self.task(f"qemu/{ID}/template")
+        self.task(f"qemu/{ID}/clone", newid=ID + 1)
+        self.assertIn("base", self.preview("DELETE", f"qemu/{ID}")["refusals"][0]["text"])
+        self.assertEqual(codes(self.preview("DELETE", f"storage/saved/content/{backup}"), "lost"), ["backup"])
+        self.rest.put(self.env.path("storage/saved/content", backup), protected=1)
+        self.assertIn("protected", self.preview("DELETE", f"storage/saved/content/{backup}")["refusals"][0]["text"])
+
+    def test_each_disk_is_compared_with_the_backups(self) -> None:
+        for kind, left_out, names in (("qemu", {"scsi2": f"one:{TINY},backup=0"}, ("scsi0", "scsi1", "scsi2")),
+                                      ("lxc", {"mp1": "one:0.02,mp=/tmp"}, ("rootfs", "mp0", "mp1"))):
+            self.make(kind, **left_out)
+            self.save()
+            self.add_disk(kind)
+            preview = self.preview("DELETE", f"{kind}/{ID}")
+            self.assertCountEqual(codes(preview, "lost"), [f"disk {name}" for name in names[1:]])
+            self.assertEqual([(item["source"], item["name"]) for item in preview["recoverable"][1:]], [("backup", names[0])])
+
+            self.rest.wait(self.rest.delete(self.env.path(kind, ID)))
+            self.make(kind)  # another guest with the same id and the same names of volumes
+            self.assertEqual(self.preview("DELETE", f"{kind}/{ID}")["recoverable"], [])
+            self.save()
+            self.assertEqual(self.preview("DELETE", f"{kind}/{ID}")["lost"], [])
+            self.task(f"{kind}/{ID}/status/start")
+            self.assertEqual(codes(self.preview("DELETE", f"{kind}/{ID}", force=1), "lost"), ["state"])
+            self.tearDown()
+
+    def test_a_rollback_and_a_restore_name_the_firewall_first(self) -> None:
+        for kind in ("qemu", "lxc"):
+            self.make(kind)
+            source = {"archive": self.save()} if kind == "qemu" else {"ostemplate": self.save(), "restore": 1, "storage": "one"}
+            self.task(f"{kind}/{ID}/snapshot", snapname="old")
+            self.rest.put(self.env.path(kind, ID, "config"), net0=self.config(kind, ID)["net0"] + ",firewall=1", tags="web", onboot=1,
+                          **({"cipassword": "a secret"} if kind == "qemu" else {}))
+            rollback = f"{kind}/{ID}/snapshot/old/rollback"
+            for preview in (self.preview("POST", rollback), self.preview("POST", kind, vmid=ID, force=1, **source)):
+                self.assertEqual(codes(preview, "changes")[0], "firewall-off net0")
+                self.assertCountEqual(codes(preview, "changes")[1:3], ["setting net0", "setting tags"])
+                self.assertCountEqual([code for code in codes(preview, "changes")[3:] if code.startswith("setting")],
+                                      ["setting onboot", *(["setting cipassword"] if kind == "qemu" else [])])
+                self.assertIn("state", codes(preview, "lost"))
+                self.assertNotRegex(str(preview), r"a secret|\$[56y]\$")
+            kept = self.preview("POST", rollback, **{"keep-current": 1})
+            self.assertEqual((kept["lost"], [item["source"] for item in kept["recoverable"]]), ([], ["snapshot"]))
+            self.tearDown()
+
+    def test_the_stop_of_a_fresh_desktop_names_its_user(self) -> None:
+        self.make("qemu")
+        self.rest.post("/access/groups", groupid="class")
+        ann = self.client("ann@pve")
+        self.rest.put("/access/users/ann@pve", groups="class")
+        self.rest.wait(self.rest.post("/cluster/desktops", fleet="lab", group="class", spares=1, max=1, **{"from": ID}), 120)
+        vmid = wait_for_api("a desktop", 120, lambda: ann.post("/cluster/desktops/lab/connect").get("vmid"))
+        for verb in ("stop", "shutdown"):
+            self.assertEqual(codes(self.preview("POST", f"qemu/{vmid}/status/{verb}"), "lost"), ["desktop ann@pve"])
+            self.assertEqual(self.preview("POST", f"qemu/{ID}/status/{verb}")["lost"], [])
+        self.assertIn("desktop ann@pve", codes(self.rest.delete("/cluster/fleets/lab", force=1, preview=1), "lost"))
+
+        self.rest.wait(self.rest.post("/cluster/desktops", fleet="own", group="class", mode="personal", spares=1, max=1,
+                                      **{"from": ID}), 120)
+        vmid = wait_for_api("a desktop", 120, lambda: ann.post("/cluster/desktops/own/connect").get("vmid"))
+        self.assertEqual(self.preview("POST", f"qemu/{vmid}/status/stop")["lost"], [])
+        self.assertEqual(self.preview("DELETE", f"qemu/{vmid}", force=1)["refusals"][0]["code"], "guest-is-personal-desktop")
+        self.assertIn("disk scsi0", codes(self.rest.delete("/cluster/fleets/own", force=1, preview=1), "lost"))
+
+    def test_the_command_prints_it_and_no_log_calls_it_a_deletion(self) -> None:
+        self.make("qemu")
+        text = self.atoll("vm", "delete", str(ID), "--preview", "--output", "table")
+        self.assertRegex(text, rf"Lost for good:\n  guest {ID} .*\n  disk scsi0 .*, in no backup: the bin is off")
+        self.assertEqual(codes(json.loads(self.atoll("vm", "delete", str(ID), "--preview")), "lost")[1], "disk scsi0")
+        self.assertIn("would be refused", self.atoll("vm", "snapshot", "delete", str(ID), "none", "--preview", code=1))
+        self.assertIn("unknown option", self.atoll("vm", "start", str(ID), "--preview", code=2))
+        logged = self.rest.get("/cluster/log", max=1)
+        self.preview("DELETE", f"qemu/{ID}")
+        self.assertEqual((self.rest.get("/cluster/log", max=1), self.status("qemu", ID)["status"]), (logged, "stopped"))
+
+
+if __name__ == "__main__":
+    unittest.main()
