@@ -14,7 +14,7 @@ def names_a_section(tokens: list[Token]) -> bool:
 
 
 def sections(page: Document) -> list[tuple[str, str, list[str]]]:
-    """Returns the anchor, title and passages of each section. The first has no anchor. A table row is one passage."""
+    """Returns the anchor, title and passages of each section. The first has no anchor. A table cell is one passage."""
     texts: list[list[str]] = [[]]
     in_title_or_table_head = False
     for token in page.tokens:
@@ -22,7 +22,7 @@ def sections(page: Document) -> list[tuple[str, str, list[str]]]:
             in_title_or_table_head = token.nesting > 0
         if token.type == "heading_open":
             texts.append([""])
-        elif token.type in ("tr_open", "paragraph_open", "fence", "code_block"):
+        elif token.type in ("td_open", "paragraph_open", "fence", "code_block"):
             texts[-1].append(token.content)
         elif token.children and not in_title_or_table_head and not names_a_section(token.children):
             texts[-1][-1] += " " + plain_text(token.children)
@@ -34,9 +34,11 @@ def sections(page: Document) -> list[tuple[str, str, list[str]]]:
 def render(book: Book) -> str:
     """The pages are in reading order, which decides between results of equal rank.
 
-    The reference repeats many parameters, so sections refer to their passages by number."""
+    The reference repeats many parameters, so sections refer to their passages by number. The list of decisions
+    stands for their texts, because the gateway holds the index in memory."""
     numbers: dict[str, int] = {}
-    paths = [*book.order, *(path for path in book.pages if path not in book.order)]
+    paths = [path for path in (*book.order, *(path for path in book.pages if path not in book.order))
+             if "/decisions/0" not in path]
     pages = [[output_name(path), book.pages[path].title,
               [(anchor, title, [numbers.setdefault(passage, len(numbers)) for passage in passages])
                for anchor, title, passages in sections(book.pages[path])]] for path in paths]
