@@ -11,6 +11,7 @@ static const struct {
     {"access", "users, tokens, roles, permissions, realms and second factors (also: user)"},
     {"agent", "prepare for a shutdown of the host (root on this node only)"},
     {"backup", "backups of guests, backup jobs and test restores"},
+    {"bin", "deleted guests and volumes that can be brought back"},
     {"ceph", "the Ceph cluster on the nodes' disks"},
     {"certificate", "certificates of the nodes; ACME accounts and plugins"},
     {"changes", "who changed which setting, and when; undoing a change"},

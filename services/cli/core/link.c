@@ -106,12 +106,23 @@ static void consider_options(struct search *search, enum cli_form form)
             consider_name(search, options[i].name, false);
 }
 
+/* Scripts had shortened other options before these came: --f stands for --force, and --p for --purge. */
+static bool needs_its_whole_name(const char *name)
+{
+    static const char *const names[] = {"defer",        "for-good",     "former",
+                                        "ignore-owner", "keep-current", "preview"};
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
 static void consider_fields(struct search *search, const struct cli_command *command, struct atl_arena *arena)
 {
     if (command == NULL || command->shortcut != NULL)
         return;
     for (const struct atl_field **field = cli_option_fields(command->rpc, arena); *field != NULL; field++)
-        if (*field != &atl_preview_field) /* --p still stands for --purge */
+        if (!needs_its_whole_name((*field)->name))
             consider_name(search, (*field)->name, ((*field)->flags & ATL_F_NUMBERED) != 0);
 }
 
