@@ -198,8 +198,9 @@ static void the_status_follows_the_file_of_each_node(void **state)
 
 static void only_the_agents_of_a_row_write_its_file(void **state)
 {
-    static const char *const agents[] = {"api-gateway", "backup-agent", "compute-agent", "ha-crm",
-                                         "ha-lrm",      "sdn-agent",    "site-agent",    "storage-agent"};
+    static const char *const agents[] = {"api-gateway", "backup-agent", "compute-agent", "fleet-agent",
+                                         "ha-crm",      "ha-lrm",       "sdn-agent",     "site-agent",
+                                         "site-worker", "storage-agent"};
     (void)state;
     for (const struct atl_file_kind *kind = atl_file_kinds; kind->path != NULL; kind++) {
         const char *writers = "";
