@@ -65,7 +65,7 @@ class Plans(unittest.TestCase):
     def row(self, node: int) -> dict[str, Any]:
         return dict(self.testbed.rest(node).get("/cluster/resources", type="vm")[0])
 
-    def back_up(self) -> None:
+    def back_up_and_pull(self) -> None:
         run_task(self.testbed.rest(2), 2, "vzdump", vmid=100, storage="vault")
         run_task(self.testbed.rest(1), 1, "backup-stores/mirror/sync/pull/run")
 
@@ -75,10 +75,10 @@ class Plans(unittest.TestCase):
 
     def test_a_plan_refuses_each_other_guest(self) -> None:
         self.create(2, 100)
-        self.back_up()
+        self.back_up_and_pull()
         second = self.create(2, 100)
         self.assertRaisesRegex(TaskError, "backups with its id on storage 'mirror' are of another guest", self.perform, "check")
-        self.back_up()
+        self.back_up_and_pull()
         self.perform("move")
         self.assertEqual((self.row(1)["identity"], self.row(1)["owner"]), (second, "recovery-plan/dr"))
         self.assertNotIn("cannot be sure", self.perform("return"))
