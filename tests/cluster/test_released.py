@@ -285,8 +285,8 @@ class Production(unittest.TestCase):
     def state(self, node: int) -> list[Any]:
         ann = Rest(self.testbed.node(node).url, self.testbed.state["cacert"][str(node)])
         ann.login("ann@pve", PASSWORD)
-        return [without_identity(self.testbed.exec(node, "sh", "-ec", FILES).stdout), self.open_ports(), self.vm.run(1, BOOT_ID),
-                [row["vmid"] for row in ann.get("/cluster/resources", type="vm")]]
+        return [without_identity(self.testbed.exec(node, "sh", "-ec", FILES).stdout), self.open_ports(),
+                self.vm.run(1, BOOT_ID), [row["vmid"] for row in ann.get("/cluster/resources", type="vm")]]
 
     def backup(self, node: int, storage: str, vmid: int) -> str:
         found, = self.rest.get(f"/nodes/n{node}/storage/{storage}/content", content="backup", vmid=vmid)

@@ -37,6 +37,10 @@ def codes(preview: Row, part: str) -> list[str]:
     return [" ".join(filter(None, (item["code"], item.get("name")))) for item in preview[part]]
 
 
+def restore_of(kind: str, backup: str) -> Row:
+    return {"archive": backup} if kind == "qemu" else {"ostemplate": backup, "restore": 1, "storage": "one"}
+
+
 class PreviewCase(NodeCase):
     BIN_DAYS: ClassVar[int] = 0
 
@@ -91,7 +95,7 @@ class PreviewCase(NodeCase):
         """Returns all that a call could leave."""
         return [self.things(), self.rest.get("/cluster/changes"), self.rest.get("/cluster/bin"),
                 {row["upid"] for row in self.rest.get(self.env.path("tasks"), source="all", limit=1000)},
-                self.shell("find /srv/one /srv/saved -printf '%p\\n' | sort; cd /srv/saved; find . -type f -printf '%s %T@\\n'")]
+                self.shell("find /srv/one /srv/saved | sort; find /srv/saved -type f -printf '%s %T@\\n'")]
 
 
 class Generated(PreviewCase):
@@ -110,7 +114,7 @@ class Generated(PreviewCase):
         backup = self.save()
         self.task(f"{kind}/{ID}/snapshot", snapname="old")
         self.add_disk(kind)
-        return {"force": 1, **({"archive": backup} if kind == "qemu" else {"ostemplate": backup, "restore": 1, "storage": "one"})}
+        return {"force": 1, **restore_of(kind, backup)}
 
     def case_stop(self, kind: str) -> Row:
         self.make(kind, start=True)
@@ -134,7 +138,8 @@ class Generated(PreviewCase):
 
     def case_deletevolume(self, _: str) -> Row:
         for number in (0, 1):
-            volid = self.rest.post(self.env.path("storage/one/content"), vmid=ID, filename=f"vm-{ID}-disk-{number}.raw", size="1M")
+            volid = self.rest.post(self.env.path("storage/one/content"), vmid=ID, size="1M",
+                                   filename=f"vm-{ID}-disk-{number}.raw")
         return {"storage": "one", "volume": volid}
 
     def case_prune(self, _: str) -> Row:
@@ -145,11 +150,12 @@ class Generated(PreviewCase):
 
     def case_fleet(self, method: str) -> Row:
         self.make("qemu")
-        self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=1 if method == "update" else 2, **{"from": ID}), 120)
+        count = 1 if method == "update" else 2
+        self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=count, **{"from": ID}), 120)
         member = self.rest.get("/cluster/fleets/web/members")[0]["name"]
         if method == "deletemember":
             self.rest.post("/cluster/fleets/web/pause")  # a successor could get the same id
-        return {"fleet": "web", **{"scale": {"count": 1}, "update": {}, "delete": {}, "deletemember": {"member": member}}[method]}
+        return {"fleet": "web", **{"scale": {"count": 1}, "deletemember": {"member": member}}.get(method, {})}
 
     def check_method(self, name: str) -> None:
         area, _, method = name.lower().split(".")
@@ -173,7 +179,8 @@ class Generated(PreviewCase):
         of_members = {("volume", volid) for item in items if item["code"] == "member" for kind, volid, *_ in before[0]
                       if kind == "volume" and volid.split("/")[-2].split(":")[-1] == str(item["vmid"])}
         self.assertEqual({thing_of(item) for item in items} - {None} | of_members, before[0] - self.things(), preview)
-        in_bin = {volid for entry in self.rest.get("/cluster/bin") for volid in entry.get("volume", []) if "cloudinit" not in volid}
+        in_bin = {volid for entry in self.rest.get("/cluster/bin") for volid in entry.get("volume", [])
+                  if "cloudinit" not in volid}
         self.assertEqual({item["volid"] for item in items if item.get("source") == "bin" and "volid" in item}, in_bin)
         self.assertTrue(items)
 
@@ -232,7 +239,8 @@ class Answers(PreviewCase):
 
         self.rest.post("/access/roles", roleid="Remover", privs="VM.Allocate")
         for user, role, privilege in (("viewer@pve", "PVEAuditor", "VM.Allocate"), ("remover@pve", "Remover", "VM.PowerMgmt")):
-            self.refused(403, privilege, self.client(user, ("/vms", role)).delete, self.env.path("qemu", ID), force=1, preview=1)
+            client = self.client(user, ("/vms", role))
+            self.refused(403, privilege, client.delete, self.env.path("qemu", ID), force=1, preview=1)
 
     def test_a_template_with_a_linked_clone_and_a_protected_backup_refuse(self) -> None:
         self.make("qemu")
@@ -266,10 +274,10 @@ class Answers(PreviewCase):
     def test_a_rollback_and_a_restore_name_the_firewall_first(self) -> None:
         for kind in ("qemu", "lxc"):
             self.make(kind)
-            source = {"archive": self.save()} if kind == "qemu" else {"ostemplate": self.save(), "restore": 1, "storage": "one"}
+            source = restore_of(kind, self.save())
             self.task(f"{kind}/{ID}/snapshot", snapname="old")
-            self.rest.put(self.env.path(kind, ID, "config"), net0=self.config(kind, ID)["net0"] + ",firewall=1", tags="web", onboot=1,
-                          **({"cipassword": "a secret"} if kind == "qemu" else {}))
+            self.rest.put(self.env.path(kind, ID, "config"), net0=self.config(kind, ID)["net0"] + ",firewall=1", tags="web",
+                          onboot=1, **({"cipassword": "a secret"} if kind == "qemu" else {}))
             rollback = f"{kind}/{ID}/snapshot/old/rollback"
             for preview in (self.preview("POST", rollback), self.preview("POST", kind, vmid=ID, force=1, **source)):
                 self.assertEqual(codes(preview, "changes")[0], "firewall-off net0")

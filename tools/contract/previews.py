@@ -20,7 +20,8 @@ def link(methods: list[Any]) -> None:
             continue
         preview = previews.pop(method.name + SUFFIX, None)
         if preview is None or preview.input is not method.input:
-            raise ContractError(f"{method.full_name}: add rpc {method.name}{SUFFIX}, with the same request and the answer {ANSWER}")
+            raise ContractError(f"{method.full_name}: add rpc {method.name}{SUFFIX}, with the same request and the "
+                                f"answer {ANSWER}")
         if preview.rest is not None or preview.work is not None or preview.callers:
             raise ContractError(f"{preview.full_name}: a preview has no options")
         if method.verb in ("get", None) or method.input.field("preview") is not None:

@@ -78,7 +78,9 @@ async function readQuestion(
         );
     const refusals = [
         ...errors.filter(isDenied).map(describeError),
-        ...previews.flatMap((preview) => (preview.refusals?.length ? say(preview.refusals[0].text ?? '') : [])),
+        ...previews.flatMap((preview) =>
+            preview.refusals?.length ? say(preview.refusals[0].text ?? '') : [],
+        ),
     ];
     const lines = (part: keyof Preview) =>
         previews.flatMap((preview) => preview[part] ?? []).map((item) => describe(item, calls.length > 1));
