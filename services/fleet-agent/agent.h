@@ -12,8 +12,4 @@ fleet_step_fn fleet_create_guest;
 fleet_step_fn fleet_await_creation;
 fleet_step_fn fleet_configure_guest;
 
-/* preview.c. Names the members that are marked as changed. Errors: ATL_E_UNKNOWN. */
-ATL_MUST_CHECK enum atl_code fleet_answer_preview(struct atl_oneshot *call, const struct fleet *fleet,
-                                                  struct atl_error *err);
-
 #endif

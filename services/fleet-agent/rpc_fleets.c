@@ -75,7 +75,7 @@ static enum atl_code preview_update(struct atl_oneshot *call, const Atoll__Fleet
     ATL_TRY(change_fleet(call, in, err)); /* it only checks */
     ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));
     fleet_foresee(&fleet, true);
-    return fleet_answer_preview(call, &fleet, err);
+    return fleet_answer_preview(call, &fleet, 1, err);
 }
 
 /* Commits the head, and with `has_settings` also fleets.cfg. */
@@ -111,7 +111,7 @@ static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V
     if (atl_rpc_is_preview(call->rpc)) {
         fleet.wanted = in->count;
         fleet_foresee(&fleet, false);
-        return fleet_answer_preview(call, &fleet, err);
+        return fleet_answer_preview(call, &fleet, 1, err);
     }
     fleet_resume(&fleet);
     return commit_fleet(&inventory, &fleet, true, err);
@@ -152,7 +152,7 @@ static enum atl_code delete_fleet(struct atl_oneshot *call, const Atoll__Fleet__
     fleet.head->is_deleting = true;
     if (atl_rpc_is_preview(call->rpc)) {
         fleet_foresee(&fleet, false);
-        return fleet_answer_preview(call, &fleet, err);
+        return fleet_answer_preview(call, &fleet, 1, err);
     }
     return commit_fleet(&inventory, &fleet, false, err);
 }
@@ -180,7 +180,7 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
 
     if (atl_rpc_is_preview(call->rpc)) {
         member->is_changed = !in->keep;
-        return fleet_answer_preview(call, &fleet, err);
+        return fleet_answer_preview(call, &fleet, 1, err);
     }
 
     /* Without an id, the next job forgets the member and leaves the guest alone. */

@@ -160,7 +160,12 @@ class Kubernetes(unittest.TestCase):
         self.assertEqual(self.etcd_members(), CONTROLS)
 
     def test_7_the_control_plane_shrinks_but_keeps_its_last_node(self) -> None:
+        before = {node["vmid"] for node in self.nodes().values()}
+        preview = self.rest.post(f"{LAB}/scale", preview=1, **{"control-nodes": 1})
+        self.assertEqual(self.rest.get(LAB)["control-nodes"], 3)
         self.task(f"{LAB}/scale", **{"control-nodes": 1})
+        self.assertEqual({item["vmid"] for item in preview["lost"] + preview["recoverable"] if item["code"] == "guest"},
+                         before - {node["vmid"] for node in self.nodes().values()})
         self.assertEqual(self.etcd_members(), CONTROLS[:1])
         with self.assertRaisesRegex(ApiError, "last control node"):
             self.rest.delete(f"/cluster/fleets/lab/members/{CONTROLS[0]}")

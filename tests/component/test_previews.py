@@ -20,7 +20,8 @@ ID = 100
 Thing = tuple[Any, ...]
 METHODS = {row["method"].removeprefix("atoll.").replace(".v1", ""): row
            for row in json.loads(Path(BUILD, "gen/contract.json").read_text(encoding="utf-8"))}
-MARKED = sorted(name for name, row in METHODS.items() if row["preview"])
+ELSEWHERE = {"kubernetes.Clusters.Scale": "tests/cluster/test_kubernetes.py"}  # it needs nodes that have joined
+MARKED = sorted(name for name, row in METHODS.items() if row["preview"] and name not in ELSEWHERE)
 
 
 def thing_of(item: Row) -> Thing | None:
@@ -157,9 +158,23 @@ class Generated(PreviewCase):
             self.rest.post("/cluster/fleets/web/pause")  # a successor could get the same id
         return {"fleet": "web", **{"scale": {"count": 1}, "deletemember": {"member": member}}.get(method, {})}
 
+    def case_kubernetes(self) -> Row:
+        """The cluster is paused while its first node boots."""
+        self.rest.wait(self.rest.post("/cluster/sdn/networks", name="nodes", cidr="10.30.0.0/24"), 120)
+        self.rest.post("/cluster/kubernetes", name="lab", image=f"local:import/{os.path.basename(guests.DISK)}", storage="one",
+                       network="nodes", **{"control-memory": 2048, "disk-size": 8})
+        vmid = wait_for_api("a node", 120, lambda: [row["vmid"] for row in self.rest.get(self.env.path("qemu"))
+                                                    if row["status"] == "running"])[0]
+        self.rest.post("/cluster/fleets/lab/pause")
+        self.task(f"qemu/{vmid}/status/stop")
+        return {"name": "lab"}
+
     def check_method(self, name: str) -> None:
         area, _, method = name.lower().split(".")
-        params = self.case_fleet(method) if area == "fleet" else getattr(self, f"case_{method}")(area)
+        if area == "kubernetes":
+            params = self.case_kubernetes()
+        else:
+            params = self.case_fleet(method) if area == "fleet" else getattr(self, f"case_{method}")(area)
         verb, pattern = METHODS[name]["verb"].upper(), METHODS[name]["path"]
         params |= {"vmid": ID} if area in ("qemu", "lxc") else {}
         path = pattern.format(node=self.env.name, **params)

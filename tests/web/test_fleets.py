@@ -106,6 +106,8 @@ class Fleets(FormCase):
         page.fill("form [name=memory]", "96")
         page.inspect("fleet-update")
         page.press("Update", "form")
+        page.find("dialog", "Member web-2 with its disks")
+        page.fill("dialog input", "web")
         page.press("Update", "dialog")
         page.find(".fleet-progress", "left to replace")
         page.inspect("fleet-updating")
@@ -116,7 +118,8 @@ class Fleets(FormCase):
         page.press("Scale", ".head")
         page.fill("form [name=count]", "1")
         page.press("Scale", "form")
-        page.find("dialog", "1 member with its disks")
+        page.find("dialog", "with its disks")
+        page.fill("dialog input", "web")
         page.press("Scale", "dialog")
         self.wait_for_notice("Scale · web: done")
         self.choose_action("Pause")
@@ -130,7 +133,7 @@ class Fleets(FormCase):
         page.go("/fleets")
         page.inspect("fleets")
         page.press("web", "#content")
-        self.delete_shown("web", "All members")
+        self.delete_shown("web", "with its disks")
 
     def test_a_fleet_that_fails_names_the_cause_and_is_resumed(self) -> None:
         page, rest = self.page, self.rest
@@ -247,7 +250,7 @@ class Fleets(FormCase):
         page.press("Allow 2 desktops")
         self.submit()
         page.find(".facts", "2 spares for 60 min")
-        self.delete_shown("office", "1 desktop in use")
+        self.delete_shown("office", "Disk rootfs")
 
     def test_connect_waits_for_a_new_desktop_and_gives_its_spice_file(self) -> None:
         rest = self.rest

@@ -94,7 +94,10 @@ class Kubernetes(FormCase):
         page.choose("form [name=group]", "huge")
         page.fill("form [name=workers]", "0")
         page.press("Scale", "form")
-        page.find("dialog", "1 node with its local data")
+        page.find("dialog", "drains each node")
+        page.gone("dialog [role=status]")
+        if page.all("dialog input"):  # a failed worker has its guest just now
+            page.fill("dialog input", "lab")
         page.press("Scale", "dialog")
         self.wait_for_health("1 of 1")
 
@@ -112,6 +115,8 @@ class Kubernetes(FormCase):
         page.press("Kubernetes", ".head")
         page.find("td", "1 of 1")
         self.act_on("lab", "Delete")
+        page.find("dialog", "The guest with its settings")
+        page.inspect("kubernetes-delete")
         page.fill("dialog input", "lab")
         page.press("Delete", "dialog")
         page.find(".empty", "No Kubernetes clusters", WORK_SECONDS)

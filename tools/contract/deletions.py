@@ -67,7 +67,6 @@ MISSING = """
     disk.Disks RemoveFolder RemoveGroup RemoveThinPool RemovePool
     ha.Ha DisableMaintenance
     import.Pve Cancel
-    kubernetes.Clusters Delete
     lxc.Lxc UpdateConfig
     qemu.Qemu UpdateConfig UpdateConfigTask AgentShutdown
     recovery.Plans Delete

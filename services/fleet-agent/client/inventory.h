@@ -88,6 +88,12 @@ ATL_MUST_CHECK enum atl_code fleet_follow(struct atl_oneshot *call, const char *
 /* The work of a task whose id is the name of a fleet. */
 atl_oneshot_fn fleet_follow_task;
 
+/* --- preview.c --- */
+
+/* Answers with the members that are marked as changed. Errors: ATL_E_UNKNOWN. */
+ATL_MUST_CHECK enum atl_code fleet_answer_preview(struct atl_oneshot *call, const struct fleet *fleets,
+                                                  size_t count, struct atl_error *err);
+
 /* --- room.c --- */
 
 /* Errors: ATL_E_INVALID so many members can never fit into the limits of their pool. */

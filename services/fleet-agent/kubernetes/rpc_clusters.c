@@ -2,6 +2,7 @@
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "kubernetes/cluster.h"
+#include "pure/preview.h"
 #include "pure/text.h"
 
 enum { CORES = 2, MEMORY_MIB = 4096, DISK_GIB = 32, WORKERS = 2, GROUPS_MAX = 20 };
@@ -175,6 +176,16 @@ static void resume_fleets(const struct fleet_kube *kube, bool is_deleting, struc
     kube->call->task_id = kube->cluster->name;
 }
 
+/* The fleets have the changed settings and heads. */
+static enum atl_code preview_cluster(const struct fleet_kube *kube, struct atl_error *err)
+{
+    for (size_t i = 0; i < kube->fleet_count; i++) {
+        kube->fleets[i].wanted = kube->fleets[i].settings->count;
+        fleet_foresee(&kube->fleets[i], false);
+    }
+    return fleet_answer_preview(kube->call, kube->fleets, kube->fleet_count, err);
+}
+
 static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ScaleRequest *in,
                                    struct atl_error *err)
 {
@@ -192,6 +203,8 @@ static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubern
     if (in->has_workers)
         ATL_TRY(scale_workers(&kube, in, &txn, err));
     resume_fleets(&kube, false, &txn);
+    if (atl_rpc_is_preview(call->rpc))
+        return preview_cluster(&kube, err);
     fleet_txn_put_settings(&txn, &kube.inventory);
     return fleet_kube_commit(&kube, &txn, err);
 }
@@ -207,6 +220,8 @@ static enum atl_code begin_deletion(struct atl_oneshot *call, const Atoll__Kuber
     ATL_TRY(fleet_kube_read(&kube, err));
     ATL_TRY(fleet_kube_load(&kube, in->name, err));
     resume_fleets(&kube, true, &txn);
+    if (atl_rpc_is_preview(call->rpc))
+        return preview_cluster(&kube, err);
     return fleet_kube_commit(&kube, &txn, err);
 }
 
@@ -235,3 +250,5 @@ ATL_ONESHOT(kubernetes_v1_Clusters_Create) = {.answer = create_cluster, .work_an
 ATL_ONESHOT(kubernetes_v1_Clusters_Update) = {.answer = update_cluster};
 ATL_ONESHOT(kubernetes_v1_Clusters_Scale) = {.answer = scale_cluster, .work_any = follow_cluster};
 ATL_ONESHOT(kubernetes_v1_Clusters_Delete) = {.answer = begin_deletion, .work = delete_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_ScalePreview) = {.answer = scale_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_DeletePreview) = {.answer = begin_deletion};

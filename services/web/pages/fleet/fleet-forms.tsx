@@ -1,5 +1,5 @@
 // The forms of fleets and desktop pools.
-import { call } from '../../app/api';
+import { call, request } from '../../app/api';
 import { guestMenu } from '../../app/guest-actions';
 import { findGuest, resourcesOf } from '../../app/resources';
 import { may } from '../../app/rights';
@@ -9,6 +9,7 @@ import type { Option } from '../../core/choice';
 import { sortResources } from '../../core/filter';
 import { sourceOf, titleOf, type Fleet } from '../../core/fleet';
 import { fileOf } from '../../core/guest/gallery';
+import type { Params } from '../../core/request';
 import { isGuest } from '../../core/resource';
 import { toValues, type Values } from '../../core/schema';
 import { bridgeChoices, storageNames, volumeIds } from '../../forms/choices';
@@ -18,6 +19,7 @@ import type { FormNote, FormSpec } from '../../forms/use-form';
 import { t as common } from '../../texts/common';
 import { fleetTexts, t } from '../../texts/fleets';
 import { t as things } from '../../texts/things';
+import { previewed } from '../../ui/preview';
 import { SchedulePreview } from '../backup/schedule-preview';
 import { useDownloadNote } from './download-note';
 
@@ -250,6 +252,14 @@ export function scheduleForm(row: Fleet, stock: () => Stock): FormSpec {
     return { ...editForm(row, stock), title, first: [], only: [...SCHEDULE, 'spares', 'max'] };
 }
 
+function previewOf({ fleet }: Fleet, action: string, params: Values) {
+    const method = `POST /cluster/fleets/{fleet}/${action}`;
+    return previewed({
+        calls: [(more: Params) => request(method, { ...params, ...more, fleet })],
+        name: fleet,
+    });
+}
+
 export function scaleForm(row: Fleet): FormSpec {
     const title = `${t('scale')} · ${titleOf(row)}`;
     return {
@@ -260,10 +270,10 @@ export function scaleForm(row: Fleet): FormSpec {
         fixed: { fleet: row.fleet },
         initial: { count: String(row.wanted) },
         needed: () => ['count'],
-        question: (params) => {
-            const count = (row.wanted ?? 0) - Number(params.count);
-            return count > 0 ? { title, verb: t('scale'), lost: [t('lostMembers', { count })] } : undefined;
-        },
+        question: (params) =>
+            Number(params.count) < (row.wanted ?? 0)
+                ? { title, verb: t('scale'), ...previewOf(row, 'scale', params) }
+                : undefined,
     };
 }
 
@@ -287,6 +297,7 @@ export function updateForm(row: Fleet, stock: () => Stock): FormSpec {
             { tone: 'info', text: t(isPool ? 'aboutPublish' : 'aboutUpdate') },
             sourceNote(values),
         ],
-        question: () => (isPool || !row.wanted ? undefined : { title, verb, lost: [t('lostDisks')] }),
+        question: (params) =>
+            isPool || !row.wanted ? undefined : { title, verb, ...previewOf(row, 'update', params) },
     };
 }

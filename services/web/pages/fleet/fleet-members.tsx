@@ -9,6 +9,7 @@ import { t as common } from '../../texts/common';
 import { t } from '../../texts/fleets';
 import { confirm } from '../../ui/dialog';
 import type { Column } from '../../ui/parts';
+import { previewedRemoval } from '../../ui/preview';
 import { formatTime } from '../../words/format';
 import { GuestLink, LogLink, manageRefusal, State } from './fleet-parts';
 
@@ -49,9 +50,9 @@ async function release(fleet: string, { name = '', user }: Member): Promise<void
 function removal(fleet: string, { name = '', user }: Member) {
     return {
         text: t('aboutReplacement'),
-        lost: [user ? t('lostFilesOf', { user }) : t('lostMembers', { count: 1 })],
-        typeName: user && name,
-        call: () => call(DELETE, { fleet, member: name, force: user ? 1 : 0 }),
+        ...previewedRemoval(name, (params) =>
+            call(DELETE, { ...params, fleet, member: name, force: user ? 1 : 0 }),
+        ),
     };
 }
 

@@ -8,6 +8,7 @@ import { t } from '../../texts/fleets';
 import { t as forms } from '../../texts/forms';
 import { confirm } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
+import { previewedRemoval } from '../../ui/preview';
 
 export interface Verb {
     name: string;
@@ -48,27 +49,17 @@ export function fleetVerbs(): Verb[] {
     ];
 }
 
-export interface Deletion {
-    lost: string[];
-    kept: string[];
-    typeName: string;
-    call: () => Promise<unknown>;
-}
+export type Deletion = ReturnType<typeof previewedRemoval> & { text?: string };
 
-/** It forces the deletion only if the question has named desktops in use. */
-export function deletionOf(row: Fleet): Deletion {
-    const { fleet, 'in-use': count = 0 } = row;
-    return {
-        lost: [t('lostAll'), ...(count ? [t('lostInUse', { count })] : [])],
-        kept: [t('keptSource')],
-        typeName: fleet,
-        call: () => call('DELETE /cluster/fleets/{fleet}', { fleet, force: count ? 1 : 0 }),
-    };
+/** It forces the deletion only if the list has shown desktops in use. The preview names them. */
+export function deletionOf({ fleet, 'in-use': count }: Fleet): Deletion {
+    return previewedRemoval(fleet, (params) =>
+        call('DELETE /cluster/fleets/{fleet}', { ...params, fleet, force: count ? 1 : 0 }),
+    );
 }
 
 /** Asks, and leaves for the list once the server has accepted the deletion. */
-export async function deleteShown(deletion: Deletion, list: string): Promise<void> {
-    const name = deletion.typeName;
+export async function deleteShown(name: string, deletion: Deletion, list: string): Promise<void> {
     if (!(await confirm({ title: forms('deleteQuestion', { name }), verb: common('delete'), ...deletion })))
         return;
     const shown = path.peek();

@@ -104,7 +104,7 @@ function Buttons({ row }: { row: Fleet }) {
     const items = fleetVerbs()
         .filter(({ applies }) => applies(row))
         .map(({ icon, label, run }) => ({ icon, label, refusal, run: () => run(row) }));
-    const run = () => void deleteShown(deletionOf(row), listOf(row));
+    const run = () => void deleteShown(row.fleet, deletionOf(row), listOf(row));
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
     return (
         <div class="row">

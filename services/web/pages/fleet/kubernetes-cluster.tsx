@@ -157,7 +157,7 @@ function Buttons({ name }: { name: string }) {
         refusal,
         run: () => openPanel({ action: verb.name }),
     }));
-    const run = () => void deleteShown(deletionOfCluster(name), '/kubernetes');
+    const run = () => void deleteShown(name, deletionOfCluster(name), '/kubernetes');
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
     return (
         <div class="row">

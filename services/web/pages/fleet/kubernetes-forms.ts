@@ -1,8 +1,9 @@
 // The forms of a Kubernetes cluster.
-import { call } from '../../app/api';
+import { call, request } from '../../app/api';
 import { go } from '../../app/router';
 import { useCall, useLoad } from '../../app/use-api';
 import { readAppliedVnets } from '../../app/vnets';
+import type { Params } from '../../core/request';
 import { toValues } from '../../core/schema';
 import { nodeNames, storageNames } from '../../forms/choices';
 import { schemaOf } from '../../forms/schema';
@@ -11,6 +12,7 @@ import type { Api } from '../../gen/api';
 import { t as common } from '../../texts/common';
 import { t as fleets } from '../../texts/fleets';
 import { clusterTexts, t, volumeTexts } from '../../texts/kubernetes';
+import { previewed, previewedRemoval } from '../../ui/preview';
 import { saveFile } from '../../ui/save';
 import { useStock } from './fleet-forms';
 import type { Deletion } from './fleet-verbs';
@@ -103,12 +105,12 @@ function scale(row: Cluster): FormSpec {
             const count =
                 surplus(row[CONTROL], params[CONTROL]) + surplus(sizeOf(params.group), params.workers);
             if (!count) return undefined;
+            const calls = [(more: Params) => request(spec.method, { ...params, ...more, name: row.name })];
             return {
                 title: spec.title,
                 verb,
                 text: t('drainsFirst'),
-                lost: [t('lostNodes', { count })],
-                kept: [t('volumes')],
+                ...previewed({ calls, name: row.name }),
             };
         },
     };
@@ -183,9 +185,7 @@ export function clusterVerbs() {
 
 export function deletionOfCluster(name: string): Deletion {
     return {
-        lost: [t('lostCluster')],
-        kept: [t('volumes')],
-        typeName: name,
-        call: () => call('DELETE /cluster/kubernetes/{name}', { name }),
+        text: t('aboutDeletion'),
+        ...previewedRemoval(name, (params) => call('DELETE /cluster/kubernetes/{name}', { ...params, name })),
     };
 }

@@ -1,8 +1,8 @@
 /* Answers a preview with the members that a change of a fleet removes. */
 #include "pure/preview.h"
-#include "agent.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "client/inventory.h"
 #include "pure/array.h"
 
 static enum atl_code preview_guest(const struct atl_client *client, const struct fleet_guest *guest,
@@ -56,9 +56,9 @@ static void add_throwaway(const struct fleet_member *member, struct atl_preview 
                         (struct atl_preview_item){.code = "stop", .vmid = record->vmid});
 }
 
-enum atl_code fleet_answer_preview(struct atl_oneshot *call, const struct fleet *fleet, struct atl_error *err)
+static enum atl_code add_members(struct atl_oneshot *call, const struct fleet *fleet,
+                                 struct atl_preview *preview, struct atl_error *err)
 {
-    struct atl_preview preview = {.arena = call->arena};
     for (size_t i = 0; i < fleet->members.count; i++) {
         const struct fleet_member *member = fleet->members.items[i];
         const enum fleet_presence presence = member->guest.presence;
@@ -66,13 +66,22 @@ enum atl_code fleet_answer_preview(struct atl_oneshot *call, const struct fleet 
             presence == FLEET_FOREIGN)
             continue;
         if (!fleet_keeps_in_bin(fleet->settings, member->record))
-            add_throwaway(member, &preview);
+            add_throwaway(member, preview);
         else if (presence == FLEET_UNKNOWN)
             return atl_fail(err, ATL_E_UNKNOWN, NULL,
                             "cannot tell what becomes of %s: its node does not answer", member->record->name);
         else
-            ATL_TRY(add_kept_member(call, fleet, member, &preview, err));
+            ATL_TRY(add_kept_member(call, fleet, member, preview, err));
     }
+    return ATL_OK;
+}
+
+enum atl_code fleet_answer_preview(struct atl_oneshot *call, const struct fleet *fleets, size_t count,
+                                   struct atl_error *err)
+{
+    struct atl_preview preview = {.arena = call->arena};
+    for (size_t i = 0; i < count; i++)
+        ATL_TRY(add_members(call, &fleets[i], &preview, err));
     call->output = &atl_preview_answer(&preview)->base;
     return ATL_OK;
 }
