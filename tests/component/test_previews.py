@@ -55,6 +55,8 @@ class PreviewCase(NodeCase):
             cls.rest.post("/storage", storage=name, type="dir", path=f"/srv/{name}", content=content)
 
     def tearDown(self) -> None:
+        for cluster in self.rest.get("/cluster/kubernetes"):
+            self.rest.wait(self.rest.delete(f"/cluster/kubernetes/{cluster['name']}"), 120)
         for fleet in self.rest.get("/cluster/fleets"):
             self.rest.wait(self.rest.delete(f"/cluster/fleets/{fleet['fleet']}", force=1), 120)
         for kind in ("qemu", "lxc"):

@@ -98,7 +98,7 @@ class Fleets(FormCase):
         page.find("h1", "web-1")
         page.press("Fleet web", ".facts")
         page.find(".facts", "2 of 2")
-        page.press("Guests", ".tabs")
+        page.go("/guests")
         page.inspect("fleet-members-in-the-list")
         page.click(".title a.mark", "web")
 

@@ -44,7 +44,7 @@ bool fleet_is_silence(enum atl_code code)
 static void record_change(const struct atl_client *client, const struct atl_rpc *rpc,
                           const ProtobufCMessage *input, enum atl_code code)
 {
-    if (rpc->verb == ATL_GET || strstr(rpc->path, "/agent/") != NULL)
+    if (rpc->path == NULL || rpc->verb == ATL_GET || strstr(rpc->path, "/agent/") != NULL)
         return;
     const char *failure = code == ATL_E_DENIED ? "denied" : "failed";
     const struct atl_audited change = {.rpc = rpc,
