@@ -9,10 +9,11 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import support_path  # noqa: F401
-from support.cases import NodeCase, Row, finish_task
+from support.cases import NodeCase, Row, add_user, finish_task
 from support.deploy import guests
 from support.paths import BUILD
 from support.rest import ApiError, TaskError
+from support.sites import fingerprint_of, wait_for_status
 from support.wait import wait_for_api
 
 TINY = 4 / 1024  # GiB
@@ -26,7 +27,7 @@ MARKED = sorted(name for name, row in METHODS.items() if row["preview"] and name
 
 def thing_of(item: Row) -> Thing | None:
     """Returns what an item says is removed or stopped, in the form of PreviewCase.things()."""
-    code = item["code"]
+    code = item["code"].removeprefix("site-") if item["code"] != "site-volume" else ""
     if code in ("disk", "volume", "backup", "cloud-init"):
         return "volume", item["volid"]
     if code == "snapshot":
@@ -61,6 +62,8 @@ class PreviewCase(NodeCase):
             self.rest.wait(self.rest.delete(f"/cluster/fleets/{fleet['fleet']}", force=1), 120)
         for kind in ("qemu", "lxc"):
             for row in sorted(self.rest.get(self.env.path(kind)), key=lambda row: row.get("template", 0)):
+                if row.get("lock") == "standby":
+                    self.rest.put(self.env.path(kind, row["vmid"], "config"), delete="lock")
                 self.rest.wait(self.rest.delete(self.env.path(kind, row["vmid"]), force=1, purge=1, **{"for-good": 1}))
         self.rest.wait(self.rest.delete("/cluster/bin", all=1))
         self.shell("rm -rf /srv/one/images/* /srv/saved/dump/*")
@@ -97,6 +100,7 @@ class PreviewCase(NodeCase):
     def traces(self) -> list[Any]:
         """Returns all that a call could leave."""
         return [self.things(), self.rest.get("/cluster/changes"), self.rest.get("/cluster/bin"),
+                [(row["place"], row.get("verb"), row["unfenced"]) for row in self.rest.get("/cluster/recovery")],
                 {row["upid"] for row in self.rest.get(self.env.path("tasks"), source="all", limit=1000)},
                 self.shell("find /srv/one /srv/saved | sort; find /srv/saved -type f -printf '%s %T@\\n'")]
 
@@ -171,12 +175,30 @@ class Generated(PreviewCase):
         self.task(f"qemu/{vmid}/status/stop")
         return {"name": "lab"}
 
+    def case_plan(self, method: str) -> Row:
+        """The node is its own site. The old guest that the call overwrites has a snapshot."""
+        self.rest.post("/sites", site="twin", addresses=f"{self.rest.host}:{self.rest.port}",
+                       token=add_user(self.rest, "link@pve", (("/", "Administrator"),)), fingerprints=fingerprint_of(self.rest))
+        self.addCleanup(self.rest.delete, "/access/users/link@pve")
+        self.addCleanup(self.rest.delete, "/sites/twin")
+        wait_for_status(self.rest, "online", "twin")
+        self.make("lxc", start=True)
+        self.rest.post("/cluster/recovery", plan="dr", site="twin", storage="saved", guests=ID, **{"id-offset": 1000})
+        if method != "delete":
+            self.addCleanup(self.rest.delete, "/cluster/recovery/dr", force=1)
+        if method == "recover":
+            self.back_up(ID, "saved")
+            return {"plan": "dr", "confirm": 1, "force": 1}
+        if method == "move":
+            return {"plan": "dr"}
+        self.task(f"lxc/{ID}/snapshot", snapname="old")
+        finish_task(self.rest, self.rest.post("/cluster/recovery/dr/move"))
+        return {"plan": "dr", "force" if method == "delete" else "delete-snapshots": 1}
+
     def check_method(self, name: str) -> None:
         area, _, method = name.lower().split(".")
-        if area == "kubernetes":
-            params = self.case_kubernetes()
-        else:
-            params = self.case_fleet(method) if area == "fleet" else getattr(self, f"case_{method}")(area)
+        shared = {"fleet": self.case_fleet, "recovery": self.case_plan, "kubernetes": lambda _: self.case_kubernetes()}
+        params = shared[area](method) if area in shared else getattr(self, f"case_{method}")(area)
         verb, pattern = METHODS[name]["verb"].upper(), METHODS[name]["path"]
         params |= {"vmid": ID} if area in ("qemu", "lxc") else {}
         path = pattern.format(node=self.env.name, **params)
@@ -190,7 +212,7 @@ class Generated(PreviewCase):
 
         if upid := self.rest.call(verb, path, {**params, "preview": 0}):
             finish_task(self.rest, upid)
-        else:
+        elif method == "deletemember":
             wait_for_api("the removal", 60, lambda: params["member"] not in str(self.rest.get("/cluster/fleets/web/members")))
         items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
         of_members = {("volume", volid) for item in items if item["code"] == "member" for kind, volid, *_ in before[0]

@@ -299,8 +299,10 @@ class Sites(FormCase):
         self.page.gone(".plan-report .facts", "Under way", 240)
         self.assertIn("Succeeded", self.page.text(".plan-report .facts"), self.page.text(".plan-report"))
 
-    def run_verb(self, verb: str, title: str) -> None:
+    def run_verb(self, verb: str, title: str, change: str = "") -> None:
         self.page.click(".head button:not([aria-disabled])", verb)
+        if change:
+            self.page.find("dialog li", change)
         self.page.press(verb, "dialog")
         self.wait_for_report(title)
 
@@ -344,9 +346,9 @@ class Sites(FormCase):
         page.find(".plan-steps [data-state=ok]", "Isolate")
         page.inspect("plan-report")
         self.check_print()
-        self.run_verb("Move here", "Planned move")
+        self.run_verb("Move here", "Planned move", "300: The guest at the other site stops.")
         self.assertEqual([self.status_of(NEAR, 1300), self.status_of(FAR, 300)], ["running", "stopped"])
-        self.run_verb("Return", "Return")
+        self.run_verb("Return", "Return", "300: The old guest at the other site is overwritten")
         with self.lost_site():
             self.look_at_lost_site()
             page.open("/recovery")
@@ -354,8 +356,9 @@ class Sites(FormCase):
             page.inspect("plans")
             self.act_on("office", "Recover")
             page.find("dialog", "Nothing can prevent the old guests from starting at site b until it answers again")
+            page.find("dialog li", "300: All its writes at the other site since", 60)
             page.find("dialog button:disabled", "Recover")
-            page.fill("dialog input:not([name])", "office")
+            page.fill("dialog input[autocomplete]", "office")
             page.press("Recover", "dialog")
             self.wait_for_report("Recovery")
             page.find(".note-bad", "1 old guest can still start")

@@ -69,7 +69,6 @@ MISSING = """
     import.Pve Cancel
     lxc.Lxc UpdateConfig
     qemu.Qemu UpdateConfig UpdateConfigTask AgentShutdown
-    recovery.Plans Delete
     replication.Replication DeleteJob
     storage.Storage Delete
     task.Tasks Stop"""

@@ -33,7 +33,7 @@ enum atl_code site_guest_find_task(const struct site_guest *guest, const char **
 enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_error *err)
 {
     struct atl_task *task = guest->api->call->task;
-    for (; guest->node != NULL; atl_task_pause(task, ATL_SECOND)) {
+    for (; task != NULL && guest->node != NULL; atl_task_pause(task, ATL_SECOND)) {
         ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
         struct site_api api = *guest->api;
         const char *upid = NULL;

@@ -78,13 +78,17 @@ static enum atl_code check_idle(struct atl_oneshot *call, const char *id, const 
 static enum atl_code change_plan(struct atl_oneshot *call, const void *in, struct atl_error *err)
 {
     struct site_file plans;
-    struct atl_change change = {.verb = call->rpc->verb, .table = call->rpc->input, .input = in};
+    const bool is_preview = atl_rpc_is_preview(call->rpc);
+    struct atl_change change = {
+        .verb = is_preview ? ATL_DELETE : call->rpc->verb, .table = call->rpc->input, .input = in};
     const char *id = atl_message_text(change.table, in, "plan", call->arena);
     ATL_TRY(site_file_read(call, &site_plan_collection, &plans, err));
     ATL_TRY(atl_objects_change(&plans.objects, &change, err));
     ATL_TRY(check_idle(call, id, &change, err));
     if (change.after != NULL)
         ATL_TRY(check_names(call, change.after, err));
+    if (is_preview)
+        return site_preview_deletion(call, id, err);
 
     /* A change outdates the last check. A new plan inherits nothing from an old one of its name. */
     struct atl_file *files = NULL;
@@ -132,5 +136,6 @@ ATL_ONESHOT(recovery_v1_Plans_Get) = {.answer_any = show_plans};
 ATL_ONESHOT(recovery_v1_Plans_Create) = {.answer_any = change_plan};
 ATL_ONESHOT(recovery_v1_Plans_Update) = {.answer_any = change_plan};
 ATL_ONESHOT(recovery_v1_Plans_Delete) = {.answer_any = change_plan};
+ATL_ONESHOT(recovery_v1_Plans_DeletePreview) = {.answer_any = change_plan};
 ATL_ONESHOT(recovery_v1_Plans_ListRuns) = {.answer = list_runs};
 ATL_ONESHOT(recovery_v1_Plans_GetReport) = {.answer = get_report};

@@ -7,13 +7,14 @@ static enum atl_code require_silence(struct site_run *run, struct atl_error *err
 {
     const Atoll__Site__V1__SiteRow *link = NULL;
     struct atl_error cause = {0};
+    const enum atl_code refusal = run->preview != NULL ? ATL_E_STATE : ATL_E_INVALID;
     if (site_api_ping(&run->there, &cause) == ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, "force",
+        return atl_fail(err, refusal, "force",
                         "site '%s' answers; use 'move', which loses nothing, or add force", run->plan->site);
     ATL_TRY(site_api_read_link(&run->there, &link, err));
     if (link->silent)
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, "force",
+    return atl_fail(err, refusal, "force",
                     "site '%s' is not silent at all its addresses, so its guests may still run (%s); "
                     "repair the link, try again later, or add force",
                     run->plan->site, cause.text);
@@ -21,7 +22,7 @@ static enum atl_code require_silence(struct site_run *run, struct atl_error *err
 
 static enum atl_code check_recovery(struct site_run *run, struct atl_error *err)
 {
-    if (!run->options->confirm)
+    if (!run->options->confirm && run->preview == NULL)
         return atl_fail(
             err, ATL_E_INVALID, "confirm",
             "confirm that site '%s' is lost. The guests lose what they have written since their backups, and "
@@ -35,11 +36,24 @@ static enum atl_code check_recovery(struct site_run *run, struct atl_error *err)
     return has_new_guests && !run->options->force ? require_silence(run, err) : ATL_OK;
 }
 
+static enum site_verb verb_of(const struct atl_rpc *rpc)
+{
+    const struct atl_rpc *const methods[] = {[SITE_CHECK] = &atl_rpc_recovery_v1_Plans_Check,
+                                             [SITE_REHEARSE] = &atl_rpc_recovery_v1_Plans_Rehearse,
+                                             [SITE_MOVE] = &atl_rpc_recovery_v1_Plans_Move,
+                                             [SITE_RECOVER] = &atl_rpc_recovery_v1_Plans_Recover,
+                                             [SITE_RETURN] = &atl_rpc_recovery_v1_Plans_MoveBack};
+    enum site_verb verb = SITE_CHECK;
+    while (verb < SITE_RETURN && methods[verb] != rpc && atl_preview_of(methods[verb]) != rpc)
+        verb++;
+    return verb;
+}
+
 static enum atl_code run_verb(struct atl_oneshot *call, const void *in, struct atl_error *err)
 {
-    SITE_RUN_AT_EXIT struct site_run run = {0};
-    while (strcmp(site_verb_names[run.verb], atl_path_name(call->rpc->path)) != 0)
-        run.verb++;
+    struct atl_preview preview = {.arena = call->arena};
+    SITE_RUN_AT_EXIT struct site_run run = {.verb = verb_of(call->rpc),
+                                            .preview = atl_rpc_is_preview(call->rpc) ? &preview : NULL};
     run.options = run.verb == SITE_RECOVER ? in : NULL;
     if (call->rpc->input == &atl_msg_recovery_v1_MoveRequest)
         run.may_delete_snapshots = ((const Atoll__Recovery__V1__MoveRequest *)in)->delete_snapshots;
@@ -49,7 +63,9 @@ static enum atl_code run_verb(struct atl_oneshot *call, const void *in, struct a
         return site_run_perform(&run, err);
 
     ATL_TRY(site_api_require_admin(&run.there, err));
-    return run.verb == SITE_RECOVER ? check_recovery(&run, err) : ATL_OK;
+    if (run.verb == SITE_RECOVER)
+        ATL_TRY(check_recovery(&run, err));
+    return run.preview != NULL ? site_run_answer_preview(&run, err) : ATL_OK;
 }
 
 ATL_ONESHOT(recovery_v1_Plans_Check) = {.answer_any = run_verb, .work_any = run_verb};
@@ -57,3 +73,6 @@ ATL_ONESHOT(recovery_v1_Plans_Rehearse) = {.answer_any = run_verb, .work_any = r
 ATL_ONESHOT(recovery_v1_Plans_Move) = {.answer_any = run_verb, .work_any = run_verb};
 ATL_ONESHOT(recovery_v1_Plans_Recover) = {.answer_any = run_verb, .work_any = run_verb};
 ATL_ONESHOT(recovery_v1_Plans_MoveBack) = {.answer_any = run_verb, .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_MovePreview) = {.answer_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_RecoverPreview) = {.answer_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_MoveBackPreview) = {.answer_any = run_verb};

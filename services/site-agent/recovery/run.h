@@ -3,6 +3,7 @@
 #define SITE_RECOVERY_RUN_H
 
 #include "core/recovery/plan.h"
+#include "pure/preview.h"
 #include "worker/api.h"
 
 #define SITE_PLAN_FOLDER ".state/recovery/%s/"
@@ -22,10 +23,12 @@ struct site_guest_run {
     struct site_devices devices;
     struct site_mapping mapping;
     const char *backup;      /* its volume at the target */
+    int64_t backup_time;     /* of the one that the survey has chosen */
     const char *copied;      /* the backup that the copy equals, or NULL */
     const char *backup_task; /* of the last backup */
     const char *live_task;   /* of a live restore */
     int64_t down_since;
+    struct atl_list lost_snapshots; /* of the guest that the run overwrites */
 
     /* The current step. */
     unsigned int turn; /* how often its function has run */
@@ -44,6 +47,7 @@ struct site_run {
     enum site_verb verb;
     const Atoll__Recovery__V1__RecoverRequest *options; /* never NULL */
     bool may_delete_snapshots;
+    struct atl_preview *preview; /* with it, the run ends after its survey, and writes nothing */
 
     struct atl_arena scratch; /* emptied between two turns */
     struct site_api here, there;
@@ -76,6 +80,8 @@ ATL_MUST_CHECK enum atl_code site_run_open(struct site_run *run, struct atl_ones
 void site_run_done(struct site_run *run);
 /* Returns the type of the task that works on the plan, or NULL. */
 const char *site_run_find_owner(struct site_run *run);
+/* Fails as site_run_claim() would, without waiting. Errors: ATL_E_CONFLICT. */
+ATL_MUST_CHECK enum atl_code site_run_check_owner(struct site_run *run, struct atl_error *err);
 /* Makes this task the owner. Errors: ATL_E_CONFLICT another run lasts. */
 ATL_MUST_CHECK enum atl_code site_run_claim(struct site_run *run, struct atl_error *err);
 /* Errors: ATL_E_CONFLICT another task has taken the plan over, so this one must not act any more. */
@@ -138,6 +144,11 @@ site_step_fn site_step_rescue, site_step_backup_ahead, site_step_stop, site_step
 site_step_fn site_step_restore, site_step_live_restore, site_step_release, site_step_start, site_step_finish;
 site_step_fn site_step_verify, site_step_isolate;
 
+/* Finds the old guest at a site that was lost. Its node is NULL if the site no longer has it. */
+ATL_MUST_CHECK enum atl_code site_member_find_old(struct site_run *run,
+                                                  const Atoll__Recovery__V1__Member *member,
+                                                  const struct atl_map *guests, struct site_guest *ret_old,
+                                                  struct atl_error *err);
 /* Stops and locks the old guest at a site that was lost. guests: the index of the site. */
 ATL_MUST_CHECK enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
                                                const struct atl_map *guests, struct atl_error *err);
@@ -194,11 +205,22 @@ ATL_MUST_CHECK enum atl_code site_storage_list_backups(
 /* For a return, sets the storage that leads to the other site's store. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code site_sync_check(struct site_run *run, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
+/* Returns the schedule of the job, or NULL. */
+ATL_MUST_CHECK enum atl_code site_sync_read_schedule(struct site_run *run, const char **ret_schedule,
+                                                     struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err);
 /* If the plan's storage leads to a bucket that one of the hosts has attached, reads its newest backups. */
 ATL_MUST_CHECK enum atl_code site_sync_refresh(struct site_run *run, const struct site_hosts *hosts,
                                                struct atl_error *err);
+
+/* --- preview.c --- */
+
+/* Adds what the run would do after its survey. */
+ATL_MUST_CHECK enum atl_code site_preview_run(struct site_run *run, struct atl_error *err);
+/* Answers the preview of the plan's deletion. */
+ATL_MUST_CHECK enum atl_code site_preview_deletion(struct atl_oneshot *call, const char *plan,
+                                                   struct atl_error *err);
 
 /* --- verbs.c --- */
 
@@ -206,5 +228,7 @@ ATL_MUST_CHECK enum atl_code site_sync_refresh(struct site_run *run, const struc
 ATL_MUST_CHECK enum atl_code site_run_fence(struct site_run *run, struct atl_error *err);
 /* Does the work of run->verb, and writes its report. Outside a task, only a check is possible. */
 ATL_MUST_CHECK enum atl_code site_run_perform(struct site_run *run, struct atl_error *err);
+/* Answers the preview of a move, a recovery or a return. */
+ATL_MUST_CHECK enum atl_code site_run_answer_preview(struct site_run *run, struct atl_error *err);
 
 #endif

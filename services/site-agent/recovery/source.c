@@ -210,14 +210,26 @@ static bool is_old_guest(struct site_run *run, const Atoll__Recovery__V1__Member
            atl_setting_same(site_guest_table(old->type), "net0", card->value, present);
 }
 
-enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
-                                const struct atl_map *guests, struct atl_error *err)
+enum atl_code site_member_find_old(struct site_run *run, const Atoll__Recovery__V1__Member *member,
+                                   const struct atl_map *guests, struct site_guest *ret_old,
+                                   struct atl_error *err)
 {
-    const struct site_guest old = site_guest_find(&run->there, guests, member->vmid);
+    struct site_guest old = site_guest_find(&run->there, guests, member->vmid);
     struct atl_guest_config config = {0};
     if (old.node != NULL)
         ATL_TRY(atl_guest_read_config(SITE_GUEST(&old), &config, err));
-    if (old.node != NULL && is_old_guest(run, member, &old, &config)) {
+    if (old.node != NULL && !is_old_guest(run, member, &old, &config))
+        old.node = NULL;
+    *ret_old = old;
+    return ATL_OK;
+}
+
+enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
+                                const struct atl_map *guests, struct atl_error *err)
+{
+    struct site_guest old;
+    ATL_TRY(site_member_find_old(run, member, guests, &old, err));
+    if (old.node != NULL) {
         ATL_TRY(stop_and_hold(run, &old, err));
         atl_task_log(run->call->task, "the old guest %" PRIu32 " at site '%s' is stopped and locked",
                      member->vmid, run->plan->site);

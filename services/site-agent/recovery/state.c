@@ -61,6 +61,25 @@ const char *site_run_find_owner(struct site_run *run)
     return atl_arena_strdup(&run->scratch, owner.type);
 }
 
+static enum atl_code fail_as_busy(const struct site_run *run, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_CONFLICT, NULL, "plan '%s' is busy with the task %s", run->plan->plan,
+                    run->state->owner);
+}
+
+/* A run waits for the short tasks, and a recovery stops a rehearsal. */
+static bool gives_way(const struct site_run *run, const char *owner)
+{
+    return site_list_has("plantend,plancheck", owner) ||
+           (run->verb == SITE_RECOVER && strcmp(owner, "planrehearse") == 0);
+}
+
+enum atl_code site_run_check_owner(struct site_run *run, struct atl_error *err)
+{
+    const char *owner = site_run_find_owner(run);
+    return owner == NULL || gives_way(run, owner) ? ATL_OK : fail_as_busy(run, err);
+}
+
 enum atl_code site_run_claim(struct site_run *run, struct atl_error *err)
 {
     struct atl_wait wait = atl_task_wait(run->call->task, 5 * ATL_MINUTE, ATL_SECOND);
@@ -72,14 +91,13 @@ enum atl_code site_run_claim(struct site_run *run, struct atl_error *err)
             const enum atl_code code = site_run_save(run, err);
             if (code != ATL_E_CONFLICT)
                 return code;
-        } else if (run->verb == SITE_RECOVER && strcmp(owner, "planrehearse") == 0) {
-            site_task_stop(&run->here, run->state->owner);
-        } else if (strcmp(owner, "plantend") != 0 && strcmp(owner, "plancheck") != 0) {
+        } else if (!gives_way(run, owner)) {
             break;
+        } else if (strcmp(owner, "planrehearse") == 0) {
+            site_task_stop(&run->here, run->state->owner);
         }
     } while (atl_wait_pause(&wait));
-    return atl_fail(err, ATL_E_CONFLICT, NULL, "plan '%s' is busy with the task %s", run->plan->plan,
-                    run->state->owner);
+    return fail_as_busy(run, err);
 }
 
 /* Each write depends on the state, so a task that has lost the plan changes nothing. */
@@ -87,6 +105,8 @@ static enum atl_code write_plan_file(struct site_run *run, const char *path, con
                                      struct atl_revision *ret_revision, struct atl_error *err)
 {
     struct atl_bus *bus = NULL;
+    if (run->preview != NULL)
+        return ATL_OK;
     ATL_TRY(atl_oneshot_bus(run->call, &bus, err));
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);

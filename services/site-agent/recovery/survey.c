@@ -108,6 +108,7 @@ static enum atl_code choose_backup(struct survey *survey, struct site_guest_run 
     guest_run->report->type = member->type;
     guest_run->steps = site_plan_steps(run->verb, member, run->options->live);
     guest_run->backup = guest_run->report->backup = atl_arena_strdup(run->call->arena, backup->volid);
+    guest_run->backup_time = backup->ctime;
 
     if (guest_run->target.node != NULL &&
         site_member_match(member, backup->identity, false) == ATL_GUEST_UNSURE)
@@ -191,7 +192,11 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
         if (device->is_left_out && survey->from != NULL)
             return atl_fail(err, ATL_E_STATE, NULL,
                             "%s is not part of its backups, so the move would lose it", device->key);
-        if (device->is_left_out)
+        if (device->is_left_out && run->preview != NULL)
+            atl_preview_add_removed(
+                run->preview,
+                (struct atl_preview_item){.code = "site-volume", .vmid = member->vmid, .name = device->key});
+        else if (device->is_left_out)
             site_report_note(run, "%s of guest %" PRIu32 " is not part of its backups", device->key,
                              member->vmid);
         if (atl_text_begins(device->key, "unused"))
@@ -254,7 +259,7 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
 }
 
 /* No backup holds snapshots, and a restore deletes those of the guest that it overwrites. */
-static enum atl_code check_snapshots(const struct survey *survey, const struct site_guest_run *guest_run,
+static enum atl_code check_snapshots(const struct survey *survey, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
     const Atoll__Guest__V1__ListSnapshotsReply *list = NULL; /* one of its entries is the present state */
@@ -274,8 +279,14 @@ static enum atl_code check_snapshots(const struct survey *survey, const struct s
         return atl_fail(
             err, ATL_E_STATE, "delete-snapshots",
             "the old guest at the target would lose its snapshots; allow that with delete-snapshots");
-    site_report_note(survey->run, "a restore deletes the snapshots of the old guest %" PRIu32,
-                     guest_run->target.vmid);
+    struct atl_arena *arena = survey->run->call->arena;
+    for (size_t i = 0; i < list->n_data; i++)
+        if (!atl_text_is(list->data[i]->name, "current"))
+            atl_list_add(&guest_run->lost_snapshots, atl_arena_strdup(arena, list->data[i]->name ?: ""),
+                         arena);
+    if (survey->run->preview == NULL)
+        site_report_note(survey->run, "a restore deletes the snapshots of the old guest %" PRIu32,
+                         guest_run->target.vmid);
     return ATL_OK;
 }
 
@@ -436,17 +447,17 @@ static void refuse_guests_of(struct site_run *run, const struct site_run *other)
 /* Several plans may have the same guest, but it must not run here twice. */
 static enum atl_code check_other_plans(struct site_run *run, struct atl_error *err)
 {
-    const Atoll__Recovery__V1__PlanList *plans = NULL;
-    if (run->call->task == NULL || run->verb == SITE_REHEARSE)
+    struct site_file plans;
+    if ((run->call->task == NULL && run->preview == NULL) || run->verb == SITE_REHEARSE)
         return ATL_OK;
-    ATL_TRY(ATL_CALL(site_client(&run->here), recovery_v1_Plans_List,
-                     pb_recovery_list_request_new(&run->scratch), &plans, err));
-    for (size_t i = 0; i < plans->n_entry; i++) {
+    ATL_TRY(site_file_read(run->call, &site_plan_collection, &plans, err));
+    for (size_t i = 0; i < plans.objects.count; i++) {
         SITE_RUN_AT_EXIT struct site_run other = {0};
-        const char *id = plans->entry[i]->plan ?: "";
-        if (strcmp(id, run->plan->plan) == 0 || !atl_text_is(plans->entry[i]->site, run->plan->site))
+        const Atoll__Recovery__V1__Plan *plan = (const void *)plans.objects.items[i].message;
+        if (!site_plan_collection.is_usable(&plans.objects.items[i]) ||
+            strcmp(plan->plan, run->plan->plan) == 0 || strcmp(plan->site, run->plan->site) != 0)
             continue;
-        ATL_TRY(site_run_open(&other, run->call, id, err));
+        ATL_TRY(site_run_open(&other, run->call, plan->plan, err));
         refuse_guests_of(run, &other);
     }
     return ATL_OK;

@@ -80,16 +80,24 @@ enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err)
     return site_api_wait_task(&run->here, upid, err);
 }
 
-enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err)
+enum atl_code site_sync_read_schedule(struct site_run *run, const char **ret_schedule, struct atl_error *err)
 {
     const Atoll__Datastore__V1__Sync *job = NULL;
-    if (run->plan->settings->sync == NULL)
-        return ATL_OK;
-    ATL_TRY(read_job(run, &job, err));
-    if (job->settings == NULL || job->settings->schedule == NULL || job->settings->schedule[0] == '\0')
+    if (run->plan->settings->sync != NULL)
+        ATL_TRY(read_job(run, &job, err));
+    const char *schedule = job != NULL && job->settings != NULL ? job->settings->schedule : NULL;
+    *ret_schedule = schedule != NULL && schedule[0] != '\0' ? schedule : NULL;
+    return ATL_OK;
+}
+
+enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err)
+{
+    const char *schedule = NULL;
+    ATL_TRY(site_sync_read_schedule(run, &schedule, err));
+    if (schedule == NULL)
         return ATL_OK;
 
-    run->state->paused_schedule = atl_arena_strdup(run->call->arena, job->settings->schedule);
+    run->state->paused_schedule = atl_arena_strdup(run->call->arena, schedule);
     ATL_TRY(site_run_save(run, err));
     ATL_TRY(set_schedule(run, NULL, err));
     atl_task_log(run->call->task, "paused the sync job %s; its schedule was '%s'", run->plan->settings->sync,

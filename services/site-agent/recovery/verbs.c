@@ -178,7 +178,7 @@ enum atl_code site_run_fence(struct site_run *run, struct atl_error *err)
     ATL_TRY(site_api_index_guests(&run->there, &guests, err));
 
     enum atl_code code = ATL_OK;
-    for (size_t i = 0; i < run->state->n_members; i++) {
+    for (size_t i = 0; run->preview == NULL && i < run->state->n_members; i++) {
         Atoll__Recovery__V1__Member *member = run->state->members[i];
         struct atl_error error = {0};
         if (member->needs_fence && site_member_fence(run, member, &guests, &error) != ATL_OK)
@@ -221,7 +221,8 @@ static enum atl_code prepare_run(struct site_run *run, struct atl_error *err)
         ATL_TRY(site_run_fence(run, err));
     if (run->verb == SITE_RETURN && !run->site_is_atoll)
         return atl_fail(err, ATL_E_STATE, NULL, "guests can return only to a site that runs Atoll");
-    if (run->verb != SITE_CHECK && site_rehearsal_remove(run, &error) != ATL_OK && run->verb == SITE_REHEARSE)
+    if (run->verb != SITE_CHECK && run->preview == NULL && site_rehearsal_remove(run, &error) != ATL_OK &&
+        run->verb == SITE_REHEARSE)
         return atl_fail_from(err, &error, "cannot remove the last rehearsal: %s", error.text);
 
     ATL_TRY(site_members_refresh(run, err));
@@ -230,15 +231,14 @@ static enum atl_code prepare_run(struct site_run *run, struct atl_error *err)
         ATL_TRY(site_sync_check(run, err));
     if (run->verb == SITE_RETURN && has_step(run, SITE_BACKUP))
         ATL_TRY(check_encryption(run, err));
-    ATL_TRY(site_run_survey(run, err));
-    run->here.patience = PATIENCE;
-    run->there.patience = needs_site ? PATIENCE : 0;
-    return ATL_OK;
+    return site_run_survey(run, err);
 }
 
 static enum atl_code do_work(struct site_run *run, struct atl_error *err)
 {
     ATL_TRY(prepare_run(run, err));
+    run->here.patience = PATIENCE;
+    run->there.patience = run->verb == SITE_MOVE || run->verb == SITE_RETURN ? PATIENCE : 0;
     if (run->verb == SITE_CHECK) {
         site_needs_review(run);
         mark_passed(run, NULL);
@@ -320,4 +320,16 @@ enum atl_code site_run_perform(struct site_run *run, struct atl_error *err)
     run->state->owner = NULL;
     const enum atl_code saved = site_run_save(run, code == ATL_OK ? err : &(struct atl_error){0});
     return code ?: saved;
+}
+
+enum atl_code site_run_answer_preview(struct site_run *run, struct atl_error *err)
+{
+    ATL_TRY(site_run_check_owner(run, err));
+    ATL_TRY(begin_report(run, err));
+    ATL_TRY(prepare_run(run, err));
+    if (run->verb != SITE_RECOVER || !has_step(run, SITE_FINISH)) /* a recovery goes on without some guests */
+        ATL_TRY(check_guests(run, err));
+    ATL_TRY(site_preview_run(run, err));
+    run->call->output = &atl_preview_answer(run->preview)->base;
+    return ATL_OK;
 }

@@ -29,6 +29,8 @@ export interface Previewed {
     /** Boxes. The question follows them. */
     options?: PreviewedOption[];
     fields?: ComponentChildren;
+    /** The parameters that these fields set. The question follows them too. */
+    params?: Signal<Params>;
     /** The action also makes calls without a preview, so the refusal of all of these does not end it. */
     hasOthers?: boolean;
 }
@@ -82,8 +84,10 @@ async function readQuestion(
             preview.refusals?.length ? say(preview.refusals[0].text ?? '') : [],
         ),
     ];
+    const items = (part: keyof Preview) => previews.flatMap((preview) => preview[part] ?? []);
+    const ids = new Set([...items('lost'), ...items('changes')].flatMap(({ vmid }) => vmid ?? []));
     const lines = (part: keyof Preview) =>
-        previews.flatMap((preview) => preview[part] ?? []).map((item) => describe(item, calls.length > 1));
+        items(part).map((item) => describe(item, calls.length > 1 || ids.size > 1));
     const lost = [...new Set(unknown), ...lines('lost')];
     return {
         refusals: shorten(refusals),
@@ -100,18 +104,20 @@ function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Q
     const [chosen, setChosen] = useState(() =>
         options.filter(({ checked }) => checked).map(({ name }) => name),
     );
+    const own = spec.params?.value;
     const [isReading, setReading] = useState(true);
     useLayoutEffect(() => {
         let isCurrent = true;
         setReading(true);
         live.value = { ...live.peek(), blocked: true };
-        void readQuestion(spec, Object.fromEntries(chosen.map((name) => [name, 1]))).then((question) => {
+        const params = { ...own, ...Object.fromEntries(chosen.map((name) => [name, 1])) };
+        void readQuestion(spec, params).then((question) => {
             if (!isCurrent) return;
             live.value = question;
             setReading(false);
         });
         return () => (isCurrent = false);
-    }, [spec, live, chosen]);
+    }, [spec, live, chosen, own]);
     const toggle = (name: string, isOn: boolean) =>
         setChosen(isOn ? [...chosen, name] : chosen.filter((other) => other !== name));
     return (

@@ -1,4 +1,5 @@
 // The five verbs of a recovery plan, with their questions.
+import { signal, type Signal } from '@preact/signals';
 import { request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { go } from '../../app/router';
@@ -10,7 +11,7 @@ import { t } from '../../texts/recovery';
 import { ask, confirm } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
 import { Note } from '../../ui/note';
-import { formatDuration } from '../../words/format';
+import { previewed } from '../../ui/preview';
 
 export const VERB_ICONS: Record<Verb, IconName> = {
     check: 'check',
@@ -32,48 +33,43 @@ export function verbRefusal(plan: Plan, verb: Verb): string | undefined {
     return planRefusal() ?? (obstacle && t(obstacle, { site: plan.site ?? '' }));
 }
 
-function RecoverFields({ site }: { site: string }) {
+const send = ({ plan }: Plan, verb: Verb, params: Params) =>
+    request(`POST /cluster/recovery/{plan}/${verb}`, { plan, ...params });
+
+function RecoverFields({ site, params }: { site: string; params: Signal<Params> }) {
+    const setTime = (time: string) =>
+        (params.value = time ? { before: new Date(time).getTime() / 1000 } : {});
     return (
         <>
             <Note tone="bad" text={t('recoverRisk', { site })} />
-            {findSite(site)?.status === 'online' && (
-                <>
-                    <Note text={t('siteAnswers', { site })} />
-                    <label class="check">
-                        <input type="checkbox" name="force" required />
-                        {t('force')}
-                    </label>
-                </>
-            )}
-            <label class="check">
-                <input type="checkbox" name="live" />
-                {t('live')}
-            </label>
             <label class="field">
                 {t('before')}
-                <input type="datetime-local" name="before" />
+                <input type="datetime-local" onChange={(event) => setTime(event.currentTarget.value)} />
                 <small>{t('beforeHelp')}</small>
             </label>
         </>
     );
 }
 
-async function askToRecover({ plan = '', site = '', 'data-age': age }: Plan): Promise<Params | undefined> {
-    const loss = [
-        t('recoverLoss'),
-        ...(age === undefined ? [] : [t('recoverAge', { age: formatDuration(age) })]),
-    ];
+async function askToRecover(row: Plan): Promise<Params | undefined> {
+    const { plan = '', site = '' } = row;
+    const params = signal<Params>({});
     const form = await ask({
         title: t('recoverQuestion', { plan }),
-        text: loss.join(' '),
+        text: t('recoverLoss'),
         verb: t('recover'),
-        fields: <RecoverFields site={site} />,
-        typeName: plan,
+        ...previewed({
+            calls: [(more) => send(row, 'recover', more)],
+            name: plan,
+            options: [
+                { name: 'live', label: t('live') },
+                { name: 'force', label: t('force') },
+            ],
+            fields: <RecoverFields {...{ site, params }} />,
+            params,
+        }),
     });
-    if (!form) return undefined;
-    const time = String(form.get('before'));
-    const before = time ? new Date(time).getTime() / 1000 : undefined;
-    return { confirm: true, force: form.has('force'), live: form.has('live'), before };
+    return form ? { ...params.value, ...(Object.fromEntries(form) as Params), confirm: true } : undefined;
 }
 
 /** Resolves to the parameters, or to undefined if the user cancels. */
@@ -87,14 +83,15 @@ async function askFor(row: Plan, verb: Verb): Promise<Params | undefined> {
         verb: t(verb),
     };
     if (verb === 'rehearse') return (await confirm({ ...question, harmless: true })) ? {} : undefined;
-    const fields = (
-        <label class="check">
-            <input type="checkbox" name="delete-snapshots" />
-            {t('deleteSnapshots')}
-        </label>
-    );
-    const form = await ask({ ...question, fields });
-    return form ? { 'delete-snapshots': form.has('delete-snapshots') } : undefined;
+    const form = await ask({
+        ...question,
+        ...previewed({
+            calls: [(more) => send(row, verb, more)],
+            name: plan,
+            options: [{ name: 'delete-snapshots', label: t('deleteSnapshots') }],
+        }),
+    });
+    return form ? (Object.fromEntries(form) as Params) : undefined;
 }
 
 /** Asks, starts the run, and shows its report. */
@@ -103,6 +100,5 @@ export async function runVerb(row: Plan, verb: Verb): Promise<void> {
     if (!params) return;
     const { plan } = row;
     go(`/recovery/${plan}${verb === 'check' ? '?run=0' : ''}`);
-    const started = request(`POST /cluster/recovery/{plan}/${verb}`, { plan, ...params });
-    await runChange(`${t(verb)} · ${plan}`, started.finally(noteChange));
+    await runChange(`${t(verb)} · ${plan}`, send(row, verb, params).finally(noteChange));
 }

@@ -1,4 +1,5 @@
 // The list of recovery plans.
+import { request } from '../../app/api';
 import { say } from '../../app/messages';
 import { go } from '../../app/router';
 import { VERBS, type Plan } from '../../core/recovery';
@@ -9,6 +10,7 @@ import { t as places } from '../../texts/places';
 import { t } from '../../texts/recovery';
 import { Button } from '../../ui/button';
 import type { Column } from '../../ui/parts';
+import { previewed } from '../../ui/preview';
 import { formatAge, formatDuration } from '../../words/format';
 import { BackupTabs } from '../backup/backup-tabs';
 import { describePlace, State } from './recovery-state';
@@ -63,11 +65,14 @@ function actions(): RowAction[] {
     ];
 }
 
-function removal({ place }: Row) {
+function removal({ plan = '', place }: Plan) {
     return {
-        lost: [t('lostPlan')],
         kept: [t('keptGuests')],
-        force: place === 'there' ? undefined : t('forceRemoval'),
+        ...previewed({
+            calls: [(params) => request('DELETE /cluster/recovery/{plan}', { plan, ...params })],
+            name: plan,
+            options: place === 'there' ? [] : [{ name: 'force', label: t('forceRemoval') }],
+        }),
     };
 }
 
@@ -87,7 +92,7 @@ export default function Recovery() {
                 add={false}
                 edit={() => false}
                 actions={actions()}
-                remove={removal}
+                remove={(row) => removal(row as Plan)}
             >
                 <Button kind="main" icon="plus" refusal={planRefusal()} onClick={() => go('/create/plan')}>
                     {common('add')}
