@@ -80,7 +80,8 @@ static void call_agent(struct atl_request *request, bool cancelled, void *user)
         config_refuse(request, ATL_E_CANCELLED, NULL, "the request was cancelled");
         return;
     }
-    if (!agent_runs(op->relay) && atl_clock_monotonic() < op->patient_until) {
+    const bool is_stopping = !op->relay->is_needed && atl_clock_monotonic() < op->relay->next_start;
+    if ((is_stopping || !agent_runs(op->relay)) && atl_clock_monotonic() < op->patient_until) {
         config_site_relay_supervise(op->relay);
         atl_request_hold(request, START_POLL, call_agent, op);
         return;
