@@ -204,8 +204,7 @@ class Step:
         """Another guest has the id meanwhile. After a kill the step still brings the guest back, and then reports the kill."""
         life, rest, kills = self.life, self.world.rest(self.life), []
         node = f"/nodes/{self.world.name(life.node)}"
-        is_roomy = all(row["used"] < row["total"] / 2 for row in rest.get(f"{node}/storage") if row["storage"] in STORAGES)
-        if life.state == "hibernated" or not rest.get("/cluster/options").get("bin") or not is_roomy or self.has_job():
+        if life.state == "hibernated" or self.has_job():
             return None
         self.life = life = self.stop() or life
         self.expected = None
@@ -237,6 +236,7 @@ class Step:
                 self.world.do(other, "delete", "", **{"for-good": 1})
             while attempt("post", f"/cluster/bin/{entry[0]}/restore", newid=self.life.vmid):
                 pass
+            self.world.returns += 1
             if self.life.vmid != life.vmid:
                 self.world.do(other, "delete", "", **{"for-good": 1})
         if kills:

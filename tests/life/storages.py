@@ -15,6 +15,16 @@ from support.wait import wait_for
 STORAGES = ("one", "two")
 
 
+def mount_pool(pool: str, clean_up: contextlib.ExitStack) -> None:
+    """The bin keeps nothing on a storage that is nearly full. So the space of this machine must not count."""
+    with tempfile.NamedTemporaryFile(dir=os.path.dirname(pool)) as image:
+        image.truncate(16 << 30)
+        subprocess.run(["mkfs.ext4", "-q", "-E", "assume_storage_prezeroed=1", image.name], check=True)
+        subprocess.run(["mount", "-o", "loop", image.name, pool], check=True)
+    clean_up.callback(subprocess.run, ["umount", "--lazy", pool], check=True)
+    clean_up.callback(detach_devices, pool)
+
+
 class Folders:
     """Two local dir storages."""
     is_shared = has_chains = has_streams = False
@@ -26,8 +36,15 @@ class Folders:
     def __init__(self, testbed: Testbed, pool: str, clean_up: contextlib.ExitStack) -> None:
         self.testbed, self.pool, self.clean_up = testbed, pool, clean_up
 
+    def add_folder(self, name: str) -> str:
+        """Returns a path that leads to another folder of the pool on each node."""
+        for node in self.testbed.numbers():
+            os.makedirs(f"{self.pool}/n{node}/{name}", exist_ok=True)
+            self.testbed.exec(node, "ln", "-sfn", f"{self.pool}/n{node}/{name}", f"/srv/{name}")
+        return f"/srv/{name}"
+
     def settings(self, name: str) -> dict[str, Any]:
-        return {"type": "dir", "path": f"/srv/{name}"}
+        return {"type": "dir", "path": self.add_folder(name)}
 
     def has_files(self, _name: str) -> bool:
         """A storage with files has qcow2 and replication, and does not round sizes."""
@@ -65,8 +82,7 @@ class Strict(Folders):
     def settings(self, name: str) -> dict[str, Any]:
         for node in self.testbed.numbers():
             install_plugins(self.testbed.node(node).state_dir)
-            self.testbed.exec(node, "mkdir", "-p", f"/srv/{name}")
-        return {"type": "plugin", "program": "strict", "path": f"/srv/{name}"}
+        return {"type": "plugin", "program": "strict", "path": self.add_folder(name)}
 
     def has_files(self, _name: str) -> bool:
         return False
@@ -100,9 +116,7 @@ class Btrfs(Folders):
                 mount_btrfs(f"{pool}/n{node}/{name}", clean_up, name == STORAGES[0])
 
     def settings(self, name: str) -> dict[str, Any]:
-        for node in (1, 2):
-            self.testbed.exec(node, "ln", "-s", f"{self.pool}/n{node}/{name}", f"/srv/{name}")
-        return {"type": "btrfs", "path": f"/srv/{name}", "nodes": "n1,n2"}
+        return {"type": "btrfs", "path": self.add_folder(name), "nodes": "n1,n2"}
 
     def has_files(self, _name: str) -> bool:
         return False
@@ -116,7 +130,6 @@ class Chains(Folders):
         for node in self.testbed.numbers():
             install_plugins(self.testbed.node(node).state_dir)
         os.mkdir(os.path.join(self.pool, name))
-        self.clean_up.callback(detach_devices, self.pool)
         return {"type": "plugin", "program": "group", "path": os.path.join(self.pool, name), "shared": 1,
                 "snapshot-as-volume-chain": 1}
 

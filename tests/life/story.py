@@ -38,7 +38,7 @@ def act(world: World, life: Life, words: list[str], seed: int) -> Life:
         life = step.take_snapshot(words[1], words[0] == "memory")
     elif words[0] == "rollback":
         life = step.roll_back_to(words[1])
-    elif words[0] == "delete" and words[1] != "disk":
+    elif words[0] == "delete" and " ".join(words) not in OPERATIONS:
         life = delete(world, life, *words[1:])
     else:
         life = OPERATIONS[" ".join(words)][0](step) or step.life

@@ -7,6 +7,8 @@ import concurrent.futures
 import contextlib
 import os
 import shlex
+import threading
+import time
 from typing import Any, NamedTuple, cast
 
 import support_path  # noqa: F401
@@ -64,6 +66,8 @@ PLAIN = "write, clone, back up, write, stop, move, start, write, restore"  # wit
 PLAIN_STOPPED = "write, back up, write, stop, clone, move, start, write, restore"  # a container has no live clone
 # AppArmor denies writes to the layers that a VM starts with.
 MERGES = "snapshot sa, snapshot sb, snapshot sc, start, write, delete sa, write, delete sc, write, delete sb, write"
+RETURN = "start, write, snapshot sa, write, delete and return, rollback sa"
+PLAIN_RETURN = "start, write, delete and return"
 ON_LUN = "start, write, write, back up, write, restore, stop, start, write, hibernate, start, write"
 
 
@@ -97,7 +101,8 @@ CLONES = 50
 CRASH_FILE = "/var/lib/atoll/compute-agent/crash-at"
 # A random life leaves out the operations that need a second node, and those that the type lacks.
 BETWEEN_NODES = ("migrate", "replicate", "fail over")
-LACKING = {"lvm": ("snapshot", "template"), **dict.fromkeys(WITH_LUN, ("snapshot", "template", "clone", "add disk", "resize"))}
+LACKING = {"lvm": ("snapshot", "template"), **dict.fromkeys(WITH_LUN, ("snapshot", "template", "clone", "add disk", "resize",
+                                                                      "delete and return"))}
 
 
 class Site:
@@ -249,6 +254,57 @@ def check_clones(world: LabVms, kind: str) -> None:
     world.do(template, "delete", "")
 
 
+def check_linked_return(world: LabVms) -> None:
+    """A template and its linked clone leave the bin under other ids."""
+    template = tell(world, world.create(600), "start, write, stop")
+    clone = tell(world, template, "template, start, write, stop")
+    for life in (clone, template):
+        world.do(life, "delete", "")
+    for life, vmid in ((template, 610), (clone, 611)):
+        world.finish(life, world.begin(life, "post", f"/cluster/bin/{life.vmid}/restore", newid=vmid))
+    tell(world, clone.but(vmid=611), "start, write")
+
+
+def check_thin_pool(world: LabVms) -> None:
+    """Deleted VMs fill 75 % of a pool. A VM writes 20 MiB for each second of the machine, until it alone has 75 %."""
+    site = cast(Site, world.testbed)
+    site.shell(1, """set -e; truncate -s 700M /srv/tight; vgcreate tight $(losetup -f --show /srv/tight)
+        lvcreate -L 640M -T tight/pool --errorwhenfull y; pvesm add lvmthin tight --vgname tight --thinpool pool
+        for id in 700 701 702; do qm create $id --scsi0 tight:0.25; lvchange -ay tight/vm-$id-disk-0
+            dd if=/dev/zero of=/dev/tight/vm-$id-disk-0 bs=4M count=40 oflag=direct; qm destroy $id; done
+        qm create 703 --memory 32 --vga none --scsi0 tight:0.5 --start 1""")
+    assert {700, 701, 702} <= {row["vmid"] for row in site.rest(1).get("/cluster/bin")}
+    writer, began = Life(703, 1, ()), time.monotonic()
+    for step in range(24):
+        site.rest(1).post(world.path(writer, "monitor"), command=f'qemu-io -d ua-scsi0 "write -P 1 {step * 20}M 20M"')
+        threading.Event().wait(max(0, began + (step + 1) / site.lab.SLOW_CLOCK - time.monotonic()))
+    print(f"the VM has written {480 / site.lab.SLOW_CLOCK / (time.monotonic() - began):.1f} MiB/s", flush=True)
+    assert site.rest(1).get(world.path(writer, "status/current"))["qmpstatus"] == "running"
+    assert float(site.shell(1, "lvs --noheadings -o data_percent tight/vm-703-disk-0")) > 93, "writes have failed"
+    assert not {700, 701, 702} & {row["vmid"] for row in site.rest(1).get("/cluster/bin")}
+
+
+def run_returns(storages: LabStorages, vms: LabVms) -> None:
+    kind = storages.kind
+    for world in (vms, LabContainers(storages)) if LIVES[kind].container else (vms,):
+        print(f"--- {kind}, {world.kind}, the bin", flush=True)
+        has_snapshots = kind != "lvm" and (kind, world.kind) != ("cifs", "lxc")
+        tell(world, world.create(int(storages.site.rest(1).get("/cluster/nextid"))), RETURN if has_snapshots else PLAIN_RETURN)
+        assert world.returns == 1
+        remove_guests(world)
+    if kind in ("zfspool", "lvmthin"):
+        check_linked_return(vms)
+    if kind == "lvmthin":
+        check_thin_pool(vms)
+    remove_guests(vms)
+
+
+def empty_bin(site: Site) -> None:
+    site.shell(1, "atoll bin empty --all")
+    left = site.shell(1, "zfs list -Ho name -t all; lvs --noheadings -o lv_name; find /srv/nfs /srv/smb /srv/butter")
+    assert "bin-1-" not in left, left
+
+
 def live_at_random(world: World, kind: str, seed: int) -> None:
     """A power cut becomes a kill, because the machine is also the server."""
     print(f"--- {kind}, {world.kind}, seed {seed}", flush=True)
@@ -258,7 +314,7 @@ def live_at_random(world: World, kind: str, seed: int) -> None:
             print(planned.operation, "(kill)" if planned.fault else "", flush=True)
             life = take_step(world, life, planned._replace(fault="kill" if planned.fault else ""))
     remove_guests(world)
-    print(f"{world.kills} tasks were killed", flush=True)
+    print(f"{world.kills} tasks were killed, and {world.returns} guests came back from the bin", flush=True)
 
 
 def run_random(storages: LabStorages, vms: LabVms, seed: int) -> None:
@@ -290,10 +346,13 @@ def run_lives(site: Site, kind: str, options: argparse.Namespace) -> None:
         check_driver(storages)
     elif options.clones:
         check_clones(vms, kind)
+    elif options.bin:
+        run_returns(storages, vms)
     elif options.seed is not None:
         run_random(storages, vms, options.seed)
     else:
         run_stories(storages, vms)
+    empty_bin(site)
     for name in (*STORAGES, "lun") if kind in WITH_LUN else STORAGES:
         site.rest(1).delete(f"/storage/{name}")
 
@@ -305,6 +364,7 @@ def main() -> None:
     instead.add_argument("--seed", type=int, help="run random lives instead of the stories")
     instead.add_argument("--conformance", action="store_true", help="run the conformance test of the drivers instead")
     instead.add_argument("--clones", action="store_true", help="make fifty linked clones instead")
+    instead.add_argument("--bin", action="store_true", help="bring deleted guests back instead")
     options = parser.parse_args()
     require_root("disk images of the lab")
     lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))

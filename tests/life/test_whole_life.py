@@ -19,7 +19,7 @@ from typing import NamedTuple
 import support_path  # noqa: F401
 from model import Life
 from steps import OPERATIONS, Step, is_documented
-from storages import KINDS, STORAGES, Folders
+from storages import KINDS, STORAGES, Folders, mount_pool
 from support.paths import TOP
 from support.skips import require_root
 from support.testbed import Testbed
@@ -42,8 +42,11 @@ class Planned(NamedTuple):
 def plan(seed: int) -> list[Planned]:
     chance = random.Random(seed)
     names = chance.choices(list(OPERATIONS), [weight for _, weight, _ in OPERATIONS.values()], k=STEPS)
-    return [Planned(name, chance.randrange(1 << 30), chance.choices(("", "kill", "power cut"), (14, 5, 1))[0])
-            for name in names]
+    steps = [Planned(name, chance.randrange(1 << 30), chance.choices(("", "kill", "power cut"), (14, 5, 1))[0])
+             for name in names]
+    # Whatever the seed, a guest with data and a snapshot passes through the bin, and is killed on its way.
+    ending = (("start", ""), ("write", ""), ("snapshot", ""), ("write", ""), ("delete and return", "kill"), ("rollback", ""))
+    return steps + [Planned(name, chance.randrange(1 << 30), fault) for name, fault in ending]
 
 
 def cut_power(world: World, life: Life) -> None:
@@ -147,11 +150,13 @@ def lives(options: argparse.Namespace) -> Iterator[tuple[str, int]]:
 
 
 def set_up(testbed: Testbed, pool: str, kind: str, clean_up: contextlib.ExitStack) -> Folders:
+    mount_pool(pool, clean_up)
     KINDS[kind].prepare(pool, clean_up)
     testbed.up(3)
     testbed.make_cluster()
     testbed.upload_images()
     rest = testbed.rest(1)
+    rest.put("/cluster/options", bin=3)
     storages = KINDS[kind](testbed, pool, clean_up)
     for name in STORAGES:
         rest.post("/storage", storage=name, **{"content": "images,rootdir", **storages.settings(name)})
@@ -168,12 +173,12 @@ def print_qemu_errors(testbed: Testbed) -> None:
 
 def run(storages: Folders, options: argparse.Namespace) -> int:
     failures = 0
-    storages.testbed.rest(1).put("/cluster/options", bin=3)
     for kind, seed in lives(options):
         world = VmWorld(storages, seed % 2 == 0) if kind == "vm" else CtWorld(storages)
         began = time.monotonic()
         failure = live(world, plan(seed))
-        print(f"{kind}, seed {seed}: {'FAILED' if failure else 'ok'} after {time.monotonic() - began:.0f} s", flush=True)
+        print(f"{kind}, seed {seed}: {'FAILED' if failure else 'ok'} after {time.monotonic() - began:.0f} s, "
+              f"with {world.kills} kills and {world.returns} returns from the bin", flush=True)
         if not failure:
             continue
         failures += 1

@@ -31,6 +31,7 @@ class World:
         self.storages = storages
         self.testbed, self.pool, self.is_shared = storages.testbed, storages.pool, storages.is_shared
         self.kills = 0  # tasks that a crash point has interrupted
+        self.returns = 0  # guests that the bin has given back
         self.has_files = all(map(storages.has_files, STORAGES))
 
     def name(self, node: int) -> str:
