@@ -419,7 +419,9 @@ class Space(BinCase):
         self.assertRegex(self.env.log_text("storage-agent"), "entry 101-.* leaves the bin early")
         self.make_vm(104, f"thick:{56 / 1024},format=raw")
         self.assertEqual(self.ids(), [])
-        self.assertIn("its storage is more than 80 % full", self.delete("qemu", 104))
+        log = self.delete("qemu", 104)
+        self.assertIn("its storage is more than 80 % full", log)
+        self.assertNotIn("WARN", log, "Ansible takes only the status OK for a success")
         self.assertEqual(self.ids(), [])
 
     def test_the_bin_goes_before_a_writing_guest_pauses(self) -> None:

@@ -218,6 +218,7 @@ static enum atl_code examine_volumes(struct compute_guest_task *guest,
     return ATL_OK;
 }
 
+/* A volume that skips the bin causes no warning, because clients take any status but OK for a failure. */
 static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record *record, const char *volid,
                         const Atoll__Bin__V1__VolumeFacts *facts)
 {
@@ -231,7 +232,7 @@ static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record
     else if (fate == ATL_BIN_IS_FOREIGN)
         atl_task_warn(guest->task, "volume '%s' is kept: %s", volid, atl_bin_fate_to_text(fate));
     else if (fate != ATL_BIN_IS_KEPT)
-        atl_task_warn(guest->task, "volume '%s' is deleted for good: %s", volid, atl_bin_fate_to_text(fate));
+        atl_task_log(guest->task, "volume '%s' is deleted for good: %s", volid, atl_bin_fate_to_text(fate));
     if (fate != ATL_BIN_IS_KEPT)
         return;
 
@@ -361,8 +362,8 @@ enum atl_code compute_bin_delete(struct compute_guest_task *guest,
     for (size_t i = 0; fate != ATL_BIN_IS_TOO_LARGE && i < examined.count; i++)
         note_volume(guest, entry.record, examined.volids[i], examined.facts[i]);
     if (fate != ATL_BIN_IS_KEPT) {
-        atl_task_warn(guest->task, "%s %" PRIu32 " is deleted for good: %s", guest->kind->label, guest->vmid,
-                      atl_bin_fate_to_text(fate));
+        atl_task_log(guest->task, "%s %" PRIu32 " is deleted for good: %s", guest->kind->label, guest->vmid,
+                     atl_bin_fate_to_text(fate));
         return ATL_OK;
     }
     if (firewall != NULL)
