@@ -16,6 +16,7 @@ from support.cases import NodeCase, Row, finish_task
 from support.ceph import Ceph
 from support.cli import atoll_command
 from support.crash_points import find_points
+from support.guest_identity import identity_in
 from support.paths import BUILD
 from support.plugins import detach_devices, install_plugins
 from support.rest import ApiError, Rest, TaskError
@@ -27,6 +28,7 @@ FOR_GOOD = {"for-good": 1}
 
 
 class BinCase(NodeCase):
+    OPTIONS = {"etc_pve": True}
     folder: ClassVar[str]
     clean_up: ClassVar[contextlib.ExitStack]
 
@@ -69,6 +71,11 @@ class BinCase(NodeCase):
 
     def ids(self, rest: Rest | None = None) -> list[int]:
         return [row["vmid"] for row in (rest or self.rest).get("/cluster/bin")]
+
+    def identity(self, folder: str, vmid: int) -> str:
+        identity = identity_in(self.shell(f"cat /etc/pve/{folder}/{vmid}.conf"), vmid)
+        assert identity is not None
+        return identity
 
     def inside(self, vmid: int, script: str) -> list[str]:
         return self.shell(f"ATOLL_RUN_DIR={self.env.node.run_dir} {BUILD}/bin/atoll ct exec {vmid} -- sh -c '{script}'").split()
@@ -152,6 +159,7 @@ class Guests(BinCase):
         self.env.make_ct(100, rootfs="one:0", mp0=f"one:{TINY * 4},mp=/data", net0="name=eth0,bridge=vmbr0")
         self.inside(100, "echo root >/mark; echo data >/data/mark")
         net = self.config("lxc", 100)["net0"]
+        identity = self.identity("lxc", 100)
         self.delete("lxc", 100, force=1)
         mac = re.findall("hwaddr=([^,]+)", net)[0]
         self.make_vm(100, f"one:{TINY}", net0=f"virtio={mac},bridge=vmbr0")
@@ -162,6 +170,8 @@ class Guests(BinCase):
         for change in ("this one gets 101", f"net0: another guest has {mac}", "is now 'one:101/subvol-101-disk-0.subvol'"):
             self.assertIn(change, log)
         self.assertNotIn(mac, self.config("lxc", 101)["net0"])
+        self.assertEqual(self.identity("lxc", 101), identity)
+        self.assertNotEqual(self.identity("qemu-server", 100), identity)
         self.task("lxc/101/status/start")
         self.assertEqual(self.inside(101, "cat /mark /data/mark"), ["root", "data"])
         self.assertEqual(self.read(100), {1})
@@ -328,6 +338,16 @@ class Volumes(BinCase):
         self.rest.put(self.env.path("qemu/100/config"), scsi0=self.config("qemu", 100)["unused0"])
         self.assertEqual((self.read(100), self.ids()), ({4}, []))
 
+    def test_a_disk_does_not_go_to_the_next_guest_with_its_id(self) -> None:
+        self.make_vm(100, f"one:{TINY},format=raw")
+        for setting in ("scsi0", "unused0"):
+            self.rest.put(self.env.path("qemu/100/config"), delete=setting)
+        self.delete("qemu", 100, **FOR_GOOD)
+        self.make_vm(100, f"one:{TINY},format=raw")
+        self.refused(500, "may be of an earlier guest 100", self.restore, self.newest())
+        self.restore(self.newest(), newid=100)
+        self.assertIn("unused0", self.config("qemu", 100))
+
     def test_a_deleted_mount_point_comes_back(self) -> None:
         self.env.make_ct(100, start=False, rootfs="one:0", mp0=f"one:{TINY * 4},mp=/data")
         volumes = self.volumes("one")
@@ -374,6 +394,7 @@ class Volumes(BinCase):
         self.task("qemu", vmid=100, archive=archive, force=1, storage="one")
         self.assertIn("this one gets 101", self.restore(100))
         self.assertEqual((self.read(100), self.read(101)), ({1}, {2}))
+        self.assertNotEqual(self.identity("qemu-server", 100), self.identity("qemu-server", 101))
 
     def test_a_restore_over_a_container_keeps_the_old_one(self) -> None:
         self.env.make_ct(100, rootfs="one:0")

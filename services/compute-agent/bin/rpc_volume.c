@@ -4,6 +4,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bin/bin.h"
 #include "guest/guest.h"
+#include "pure/guest_identity.h"
 #include "task/request.h"
 #include "tree/txn_author.h"
 
@@ -103,6 +104,13 @@ static enum atl_code check_receiver(const struct volume_return *op, const Atoll_
         return atl_fail(err, ATL_E_STATE, "newid",
                         "guest %" PRIu32 " is not on node '%s'; name the guest that gets the volume",
                         op->vmid, op->compute->options.node);
+    if (file != NULL && !is_chosen &&
+        atl_guest_identity_compare(record->identity,
+                                   atl_guest_identity_read(file->bytes, file->size, op->vmid, arena)) !=
+            ATL_GUEST_SAME)
+        return atl_fail(err, ATL_E_STATE, "newid",
+                        "the volume may be of an earlier guest %" PRIu32 "; name the guest that gets it",
+                        op->vmid);
     if (file != NULL && compute_guest_has_active_task(op->compute, op->vmid))
         return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " has a running task; try again", op->vmid);
     pb_bin_work_copy_config(op->spec, arena, file != NULL ? file->bytes : NULL);

@@ -6,6 +6,7 @@
 #include "core/bin/text.h"
 #include "guest/crash.h"
 #include "pure/array.h"
+#include "pure/guest_identity.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 
@@ -147,8 +148,11 @@ static enum atl_code bring_back(struct return_op *op, struct atl_error *err)
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TRY(compute_bin_read_placeholder(guest, &op->entry, err));
     ATL_TRY(find_places(op, err));
-    atl_buf_text(&text,
-                 compute_bin_place_volumes(op->spec->config, record, guest->vmid, &lost, guest->arena));
+    const char *placed =
+        compute_bin_place_volumes(op->spec->config, record, guest->vmid, &lost, guest->arena);
+    const char *saved =
+        atl_guest_identity_read(op->spec->config, strlen(op->spec->config), record->vmid, guest->arena);
+    atl_buf_text(&text, atl_guest_identity_write(placed, saved, guest->vmid, guest->arena));
     for (size_t i = 0; i < lost.count; i++)
         atl_task_warn(guest->task, "the bin did not keep volume '%s'; the guest comes back without it",
                       lost.items[i]);

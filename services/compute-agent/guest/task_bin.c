@@ -13,6 +13,7 @@
 #include "io/wait.h"
 #include "pure/array.h"
 #include "pure/cluster_options.h"
+#include "pure/guest_identity.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 #include "pure/volid.h"
@@ -404,6 +405,9 @@ static Atoll__Bin__V1__Record *begin_dropped(struct compute_guest_task *guest,
     }
     record->has_config = false;
     pb_bin_record_set_type(record, "volume");
+    if (drop->before != NULL)
+        record->identity =
+            atl_guest_identity_read(drop->before, strlen(drop->before), guest->vmid, guest->arena);
     pb_bin_record_set_setting(record, drop->setting
                                           ?: compute_bin_setting_of(drop->before ?: "", volid, guest->arena));
     return record;
