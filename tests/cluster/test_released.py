@@ -6,6 +6,7 @@ The tests run in the order of their names. The first run builds that commit, so 
 import fcntl
 import os
 import re
+import subprocess
 import tempfile
 import unittest
 from typing import Any
@@ -200,7 +201,8 @@ class Released(unittest.TestCase):
 class Bin(unittest.TestCase):
     def test_an_older_node_leaves_kept_volumes_alone(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))
-        os.chmod(folder, 0o755)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m,mode=755", "none", folder], check=True)  # it has room
+        self.addCleanup(subprocess.run, ["umount", "--lazy", folder], check=True)
         testbed = Testbed(f"bin{os.getpid()}", build_released())
         self.addCleanup(testbed.down)
         testbed.up(3)

@@ -21,10 +21,11 @@ struct storage_usage {
     atl_ns answered_at;    /* when the storage gave these figures, on the monotonic clock; 0: now */
 };
 
-/* Returns the bytes that new data cannot get. They include the reserve that a file system keeps for root. */
-static inline uint64_t storage_usage_taken(const struct storage_usage *usage)
+/* Returns the size to which df relates the use. It leaves out a reserve for root, and space beyond a quota.
+ */
+static inline uint64_t storage_usage_capacity(const struct storage_usage *usage)
 {
-    return usage->total_bytes > usage->avail_bytes ? usage->total_bytes - usage->avail_bytes : 0;
+    return usage->used_bytes + usage->avail_bytes;
 }
 
 #endif

@@ -169,12 +169,11 @@ uint64_t storage_bin_bytes(const struct storage_definition *storage)
 bool storage_bin_relieve(const struct storage_definition *storage, const struct storage_usage *usage)
 {
     SESSION_AT_EXIT struct bin_session session = {0};
-    const uint64_t used_bytes = storage_usage_taken(usage);
-    if (!atl_bin_is_above(used_bytes, usage->total_bytes, ATL_BIN_FULL_PERCENT) ||
+    const uint64_t capacity = storage_usage_capacity(usage);
+    if (!atl_bin_is_above(usage->used_bytes, capacity, ATL_BIN_FULL_PERCENT) ||
         open_session(&session, storage, true, NULL) != ATL_OK)
         return false;
-    free_bytes(&session, used_bytes - usage->total_bytes / 100 * ATL_BIN_FULL_PERCENT,
-               "is more than 80 % full");
+    free_bytes(&session, usage->used_bytes - capacity / 100 * ATL_BIN_FULL_PERCENT, "is more than 80 % full");
     return session.freed_bytes > 0;
 }
 

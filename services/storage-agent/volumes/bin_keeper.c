@@ -72,7 +72,7 @@ static void watch_storage(struct storage_job *job)
         return;
     }
     if (job->driver->read_usage(job->storage, &usage, NULL) == ATL_OK &&
-        (!op->is_calm || atl_bin_is_above(storage_usage_taken(&usage), usage.total_bytes, URGENT_PERCENT)))
+        (!op->is_calm || atl_bin_is_above(usage.used_bytes, storage_usage_capacity(&usage), URGENT_PERCENT)))
         op->has_relieved = storage_bin_relieve(job->storage, &usage);
 }
 
