@@ -139,7 +139,9 @@ class Proof(unittest.TestCase):
                 near, far = self.testbed.node(node).init_pid(), self.testbed.node(3).init_pid()
                 sh(f"ip link add up{number} mtu {mtu} netns {near} type veth peer to{number}n{node} netns {far}")
                 self.testbed.exec(node, "sh", "-ec", f"ip link add vmbr{number} mtu {mtu} up type bridge; "
-                                  f"ip link set up{number} master vmbr{number} up")
+                                  f"ip link set up{number} master vmbr{number} up; "
+                                  f"ip address add 10.99.{number}.{node}/24 dev vmbr{number}; "
+                                  f"ip address add fd99:{number}::{node}/64 dev vmbr{number} nodad")
             self.testbed.exec(3, "sh", "-ec", SWITCH.format(n=number))
         run_task(self.rest, 2, "qemu", vmid=101, net0="virtio,bridge=vmbr7,tag=10", net1="virtio,bridge=vmbr7,tag=20",
                  net2="virtio,bridge=vmbr8")
@@ -151,10 +153,28 @@ class Proof(unittest.TestCase):
         result = self.prove(nodes="n1,n2", storages="faulty")
         self.assertEqual(result["verdict"], "failed")
         self.assertEqual(self.failures(result), {("faulty", "write", "lost-write"), ("vmbr7.20", "reach", "missing-vlan"),
-                                                 ("vmbr8", "reach", "wrong-mtu")})
+                                                 *((network, "reach", "wrong-mtu")
+                                                   for network in ("vmbr8", "10.99.8.0/24", "fd99:8::/64"))})
         found = {(row.get("subject"), row["name"]): row.get("finding") for row in result["checks"]}
         self.assertEqual((found["faulty", "disk-latency"], found["vmbr7.10", "reach"]), ("slow-disk", None))
+        self.assertEqual((found["10.99.7.0/24", "reach"], found["fd99:7::/64", "reach"]), (None, None))
         self.assertTrue(all(row["remedy"] for row in result["checks"] if row["verdict"] in ("warning", "failed")))
+
+    def test_2_b_a_test_without_guests_is_incomplete(self) -> None:
+        self.testbed.exec(1, "sh", "-ec", "mkdir /srv/small; mount -t tmpfs -o size=64m none /srv/small")
+        self.rest.post("/storage", storage="small", type="dir", path="/srv/small", content="images", nodes="n1")
+        self.addCleanup(self.rest.delete, "/storage/small")
+        with self.assertRaisesRegex(TaskError, "the test is incomplete"):
+            self.rest.wait(self.rest.post("/cluster/proof", nodes="n1", storages="small"), RUN_S)
+        self.assertEqual(self.rest.get("/cluster/proof")["verdict"], "incomplete")
+
+    def test_2_c_a_cut_link_is_named(self) -> None:
+        self.addCleanup(wait_for, "the whole cluster", 120, lambda: all(map(self.testbed.sees_all, (1, 2, 3))))
+        self.addCleanup(self.testbed.heal)
+        self.testbed.cut(2, 3)
+        problems = wait_for_api("the cut", 180, lambda: [
+            text for text in self.rest.get("/cluster/proof/plan")["problems"] if "link between" in text], 2)
+        self.assertRegex(problems[0], "the link between (n2 and n3|n3 and n2) is cut, although n1 reaches it")
 
     def test_3_a_stopped_or_killed_test_leaves_nothing(self) -> None:
         upid = self.begin_and_wait_for_a_guest(1, nodes="n1", storages="own")

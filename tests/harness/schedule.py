@@ -194,6 +194,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.guest_identity": ("common/pure/guest_identity.", "common/pure/retention.", COMPUTE + "backup/",
                                  CONFIG + "core/tree/guest_identities.", CONFIG + "view/first_identities.",
                                  STORAGE + "backup/"),
+    "component.proof_clean_up": ("services/node-agent/proof/leftovers.c",),
     "component.previews": ("common/pure/preview.", "common/task/", COMPUTE + "guest/", COMPUTE + "core/guest/reverts.",
                            OPERATION, STORAGE + "tasks.c", "tools/contract/previews.py",
                            "services/site-agent/recovery/preview.c"),

@@ -1,7 +1,10 @@
 /* Asks the nodes for what the plan of an acceptance test depends on. */
 #include "atoll/ceph/v1/daemon.msg.h"
+#include "atoll/cluster/v1/config.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "proof/proof.h"
+
+enum { EXAMINED_MAX = 3 }; /* a silent node costs four seconds */
 
 static void read_host(struct atl_oneshot *call, struct node_proof_host *host)
 {
@@ -15,6 +18,39 @@ static void read_host(struct atl_oneshot *call, struct node_proof_host *host)
         ATL_CALL(node_client(call), storage_v1_Storage_ListOnNode, &request, &host->storages, &error) !=
             ATL_OK)
         host->fault = atl_arena_strdup(call->arena, error.text);
+}
+
+/* The cluster also drops a running node that has lost its link to only one other. */
+static const char *explain_absence(struct atl_oneshot *call, const Atoll__Cluster__V1__GetStatusReply *status,
+                                   const char *node)
+{
+    struct atl_error error = {0};
+    const Atoll__Cluster__V1__ListConfigNodesRequest request = pb_cluster_list_config_nodes_request();
+    const Atoll__Cluster__V1__ListConfigNodesReply *nodes = NULL;
+    const char *address = NULL;
+    const char *text = NULL;
+    if (ATL_CALL(node_client(call), cluster_v1_ClusterConfig_ListConfigNodes, &request, &nodes, &error) ==
+        ATL_OK)
+        for (size_t i = 0; i < nodes->n_entry; i++)
+            address = strcmp(nodes->entry[i]->node, node) == 0 ? nodes->entry[i]->ring0_addr : address;
+    const char *reaching = NULL;
+    const char *cut = NULL;
+    for (size_t i = 0; address != NULL && i < status->n_entry && (reaching == NULL || cut == NULL); i++) {
+        const Atoll__Cluster__V1__StatusRow *row = status->entry[i];
+        if (strcmp(row->type, "node") != 0 || !row->online)
+            continue;
+        const enum atl_code code = node_proof_probe(call, row->name, "link", address, &text, &error);
+        if (code == ATL_E_IO && cut != NULL)
+            break; /* two nodes miss it, and none has reached it */
+        reaching = code == ATL_OK ? row->name : reaching;
+        cut = code == ATL_E_IO ? row->name : cut;
+    }
+    if (reaching == NULL)
+        return "it is offline";
+    return cut == NULL
+               ? "its machine runs, so check its services and its links to all nodes"
+               : atl_arena_format(call->arena, "the link between %s and %s is cut, although %s reaches it",
+                                  cut, node, reaching);
 }
 
 /* If Ceph cannot tell, the node stays. */
@@ -52,6 +88,7 @@ enum atl_code node_proof_read_facts(struct atl_oneshot *call, const Atoll__Clust
     struct node_proof_facts facts = {0};
     ATL_TRY(read_cluster(call, scope->fence, &facts, err));
     facts.hosts = atl_arena_array(call->arena, struct node_proof_host, facts.status->n_entry + 1);
+    size_t examined = 0;
     for (size_t i = 0; i < facts.status->n_entry; i++) {
         const Atoll__Cluster__V1__StatusRow *row = facts.status->entry[i];
         if (strcmp(row->type, "node") != 0)
@@ -60,6 +97,8 @@ enum atl_code node_proof_read_facts(struct atl_oneshot *call, const Atoll__Clust
         *host = (struct node_proof_host){.name = row->name};
         if (row->online && node_proof_includes(scope, row->name))
             read_host(call, host);
+        else if (node_proof_includes(scope, row->name) && examined++ < EXAMINED_MAX)
+            host->fault = explain_absence(call, facts.status, row->name);
         else
             host->fault = "it is offline";
     }

@@ -36,6 +36,19 @@ Atoll__Cluster__V1__ProofNodeRequest *node_proof_node_request(struct atl_oneshot
     return request;
 }
 
+enum atl_code node_proof_probe(struct atl_oneshot *call, const char *node, const char *what,
+                               const char *address, const char **ret_text, struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ProofOutput *output = NULL;
+    Atoll__Cluster__V1__ProofMeasurement request = pb_cluster_proof_measurement();
+    pb_cluster_proof_measurement_set_node(&request, node);
+    pb_cluster_proof_measurement_set_what(&request, what);
+    pb_cluster_proof_measurement_set_address(&request, address);
+    ATL_TRY(ATL_CALL(node_client(call), cluster_v1_ProofNodes_Measure, &request, &output, err));
+    *ret_text = output->text;
+    return ATL_OK;
+}
+
 const char *node_proof_description(struct atl_oneshot *call, uint32_t vmid)
 {
     return atl_arena_format(call->arena, ATL_PROOF_MARK, vmid);

@@ -22,7 +22,9 @@
  */
 #define LINK_PORT "8115"
 
-enum { FLUSHES = 300, ENTRY_BYTES = 2300, ROUND_TRIPS = 21, ANSWER_MS = 1000 };
+enum { FLUSHES = 300, ENTRY_BYTES = 2300, ROUND_TRIPS = 21 };
+/* The plan of a test waits three seconds for a node that probes a silent one. */
+enum { ANSWER_MS = 600, SILENCES_MAX = 3 };
 
 /* The script gets a file in memory as its descriptor 3, and the device to overwrite as $1. */
 static enum atl_code run_script(struct atl_oneshot *call, enum node_proof_script script,
@@ -128,11 +130,12 @@ static enum atl_code measure_link(struct atl_oneshot *call, const char *host, ch
     struct atl_wait wait = atl_wait_begin(SAMPLING_TIME, 20 * ATL_MS);
     atl_ns times[ROUND_TRIPS];
     size_t count = 0;
+    size_t silences = 0;
     do {
         const atl_ns began = atl_clock_monotonic();
         if (knock(address))
             times[count++] = atl_clock_monotonic() - began;
-    } while (count < ROUND_TRIPS && atl_wait_pause(&wait));
+    } while (count < ROUND_TRIPS && (count > 0 || ++silences < SILENCES_MAX) && atl_wait_pause(&wait));
     freeaddrinfo(address);
     if (count == 0)
         return atl_fail(err, ATL_E_IO, NULL, "%s does not answer on TCP port " LINK_PORT, host);
@@ -160,6 +163,8 @@ static enum atl_code measure_host(struct atl_oneshot *call, const Atoll__Cluster
             &reply->text, err);
     if (strcmp(in->what, "disk") == 0)
         return measure_disk(call, in, &reply->text, err);
+    if (strcmp(in->what, "ping") == 0)
+        return node_proof_ping(call, in->address, &reply->text, err);
     return strcmp(in->what, "fsync") == 0 ? measure_fsync(call, &reply->text, err)
                                           : measure_link(call, in->address, &reply->text, err);
 }

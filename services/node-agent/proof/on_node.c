@@ -1,6 +1,8 @@
 /* The parts of an acceptance test that run on the tested node: its description, its bridge, and its stall. */
 #include <errno.h>
+#include <ifaddrs.h>
 #include <net/if.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,6 +12,7 @@
 #include "atoll/node/v1/node.msg.h"
 #include "io/process.h"
 #include "proof/proof.h"
+#include "pure/ip.h"
 #include "pure/text.h"
 #include "tool/iproute.h"
 #include "tool/lxc.h"
@@ -34,6 +37,38 @@ static const char *read_line(struct atl_oneshot *call, const char *path)
     return atl_arena_strndup(call->arena, text, strcspn(text, "\n"));
 }
 
+static struct atl_cidr read_address(const void *address)
+{
+    const sa_family_t family = address != NULL ? ((const struct sockaddr *)address)->sa_family : AF_UNSPEC;
+    if (family == AF_INET)
+        return atl_cidr_from_bytes(&((const struct sockaddr_in *)address)->sin_addr, sizeof(struct in_addr));
+    const struct in6_addr *ip =
+        family == AF_INET6 ? &((const struct sockaddr_in6 *)address)->sin6_addr : NULL;
+    return ip != NULL && !IN6_IS_ADDR_LINKLOCAL(ip) ? atl_cidr_from_bytes(ip, sizeof *ip)
+                                                    : (struct atl_cidr){0};
+}
+
+static enum atl_code list_addresses(Atoll__Cluster__V1__ProofNode *node, struct atl_arena *arena,
+                                    struct atl_error *err)
+{
+    struct ifaddrs *all = NULL;
+    size_t capacity = 0;
+    if (getifaddrs(&all) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot list the addresses: %s", strerror(errno));
+    for (const struct ifaddrs *one = all; one != NULL; one = one->ifa_next) {
+        struct atl_cidr address = read_address(one->ifa_addr);
+        const struct atl_cidr mask = read_address(one->ifa_netmask);
+        if (address.text[0] == '\0' || (one->ifa_flags & IFF_LOOPBACK) != 0)
+            continue;
+        address.prefix = 0;
+        for (size_t i = 0; i < atl_cidr_size(&mask); i++)
+            address.prefix += (uint8_t)__builtin_popcount(atl_cidr_bytes(&mask)[i]);
+        pb_cluster_proof_node_add_addresses(node, arena, &capacity, atl_cidr_to_text(&address, arena));
+    }
+    freeifaddrs(all);
+    return ATL_OK;
+}
+
 static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofNodeRequest *in,
                                    struct atl_error *err)
 {
@@ -56,7 +91,7 @@ static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluste
     pb_cluster_proof_node_set_available(node, (uint64_t)status->memory->available);
     pb_cluster_proof_node_set_images(node, node_proof_find_images(call));
     call->output = &node->base;
-    return ATL_OK;
+    return list_addresses(node, call->arena, err);
 }
 
 enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id, const char *script,

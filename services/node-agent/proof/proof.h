@@ -41,6 +41,10 @@ ATL_MUST_CHECK enum atl_code node_proof_await_task(struct atl_oneshot *call, con
 /* Returns a request in the arena of the call. vmid may be 0. */
 Atoll__Cluster__V1__ProofNodeRequest *node_proof_node_request(struct atl_oneshot *call, const char *node,
                                                               uint32_t vmid);
+/* Lets the node probe an address; `what` is "link" or "ping". */
+ATL_MUST_CHECK enum atl_code node_proof_probe(struct atl_oneshot *call, const char *node, const char *what,
+                                              const char *address, const char **ret_text,
+                                              struct atl_error *err);
 const char *node_proof_description(struct atl_oneshot *call, uint32_t vmid);
 const char *node_proof_bridge(struct atl_oneshot *call, uint32_t vmid);
 
@@ -74,6 +78,12 @@ ATL_MUST_CHECK enum atl_code node_proof_require_dispensable(struct node_proof *p
 
 /* Returns the folder of the guest images, or NULL. */
 const char *node_proof_find_images(struct atl_oneshot *call);
+
+/* --- ping.c --- */
+
+/* The text has three numbers: 1 if a small ping was answered, the same for a full-sized one, and the MTU. */
+ATL_MUST_CHECK enum atl_code node_proof_ping(struct atl_oneshot *call, const char *host, char **ret_text,
+                                             struct atl_error *err);
 
 /* --- report.c --- */
 

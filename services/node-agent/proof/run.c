@@ -137,6 +137,7 @@ static Atoll__Cluster__V1__Proof *begin_result(struct atl_oneshot *call, const s
         Atoll__Cluster__V1__ProofNode *node = atl_arena_copy(call->arena, host->node, sizeof *node);
         node->images = node->boot = NULL;
         node->has_available = false;
+        node->n_addresses = 0;
         pb_cluster_proof_add_nodes(result, call->arena, NULL, node);
     }
     return result;
@@ -242,6 +243,10 @@ static enum atl_code sum_up(struct atl_oneshot *call, const Atoll__Cluster__V1__
         atl_list_add(&named, check->finding, call->arena);
         atl_task_warn(call->task, "%s %s", check->text, check->remedy);
     }
+    if (atl_text_is(result->verdict, "incomplete"))
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "the test is incomplete: a node lacks the space or the memory for its guests, or no "
+                        "tested storage can hold them");
     return failures == 0
                ? ATL_OK
                : atl_fail(err, ATL_E_STATE, NULL, "%zu of %zu checks failed", failures, result->n_checks);

@@ -8,8 +8,8 @@
 
 #define FIREWALL_TIMEOUT (30 * ATL_SECOND)
 
-static enum atl_code measure(struct node_proof *proof, const char *what, const char *address,
-                             const char **ret_text, struct atl_error *err)
+static enum atl_code measure(struct node_proof *proof, const char *what, const char **ret_text,
+                             struct atl_error *err)
 {
     const Atoll__Cluster__V1__ProofOutput *output = NULL;
     Atoll__Cluster__V1__ProofMeasurement request = pb_cluster_proof_measurement();
@@ -17,7 +17,6 @@ static enum atl_code measure(struct node_proof *proof, const char *what, const c
     pb_cluster_proof_measurement_set_what(&request, what);
     pb_cluster_proof_measurement_set_vmid(&request, proof->vmid);
     pb_cluster_proof_measurement_set_storage(&request, proof->step->storage);
-    pb_cluster_proof_measurement_set_address(&request, address);
     ATL_TRY(ATL_CALL(node_client(proof->call), cluster_v1_ProofNodes_Measure, &request, &output, err));
     *ret_text = output->text;
     return ATL_OK;
@@ -32,7 +31,7 @@ static enum atl_code time_on_host(struct node_proof *proof, const char *what, en
                                   double ret_figures[2], struct atl_error *err)
 {
     const char *text = NULL;
-    ATL_TRY(measure(proof, what, NULL, &text, err));
+    ATL_TRY(measure(proof, what, &text, err));
     return node_proof_read_figures(script, text, ret_figures) ? ATL_OK : fail_unreadable(text, err);
 }
 
@@ -53,7 +52,8 @@ static void report_latency(struct node_proof *proof, Atoll__Cluster__V1__ProofCh
     struct atl_error error = {0};
     const char *text = NULL;
     uint64_t microseconds = 0;
-    enum atl_code code = measure(proof, check->name, address, &text, &error);
+    enum atl_code code =
+        node_proof_probe(proof->call, proof->step->node, check->name, address, &text, &error);
     if (code == ATL_OK && !node_proof_read_numbers(text, 1, &microseconds))
         code = fail_unreadable(text, &error);
     if (code == ATL_OK)
@@ -136,7 +136,7 @@ static void report_rate(struct node_proof *proof, const char *name, const struct
 static enum atl_code read_ports(struct node_proof *proof, uint64_t ret_is_open[2], struct atl_error *err)
 {
     const char *text = NULL;
-    ATL_TRY(measure(proof, "ports", NULL, &text, err));
+    ATL_TRY(measure(proof, "ports", &text, err));
     return node_proof_read_numbers(text, 2, ret_is_open) ? ATL_OK : fail_unreadable(text, err);
 }
 

@@ -184,7 +184,7 @@ static enum atl_code restore(struct trial *trial, struct atl_error *err)
     return node_proof_start_guest(call, copy, err);
 }
 
-static enum atl_code migrate(struct trial *trial, struct atl_error *err)
+static enum atl_code move_guest(struct trial *trial, struct atl_error *err)
 {
     struct atl_guest_ref *guest = &trial->guest;
     ATL_TRY(node_proof_remove_guest(trial->call, trial->copy.vmid, err));
@@ -204,6 +204,15 @@ static enum atl_code migrate(struct trial *trial, struct atl_error *err)
     }
     guest->node = trial->step->target;
     return node_proof_wait_for_guest(trial->call, guest, err);
+}
+
+/* The check has the name of the source, but the cause often lies at the target. */
+static enum atl_code migrate(struct trial *trial, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    const enum atl_code code = move_guest(trial, &cause);
+    return code == ATL_OK ? ATL_OK
+                          : atl_fail(err, code, NULL, "to node %s: %s", trial->step->target, cause.text);
 }
 
 void node_proof_test_storage(struct node_proof *proof)

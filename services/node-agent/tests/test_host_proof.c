@@ -88,6 +88,29 @@ static void test_only_a_dispensable_node_is_fenced(void **state)
     assert_non_null(strstr(node_proof_find_risk(&facts, "n3", 0, &arena), "quorum"));
 }
 
+static void test_each_subnet_gets_a_ring_of_pings(void **state)
+{
+    static const char *const addresses[][4] = {{"10.0.0.1/24", "10.9.0.1/24", "fd00::1/64", "10.0.0.11/24"},
+                                               {"10.0.0.2/24", "10.9.0.1/24", "10.5.0.2/30"},
+                                               {"10.0.0.3/24", "10.9.0.1/24", "fd00::3/64"}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct node_proof_facts facts = make_facts(3, &arena);
+    (void)state;
+    for (size_t i = 0; i < facts.host_count; i++) {
+        Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(&arena);
+        for (size_t k = 0; k < ATL_COUNT(addresses[i]) && addresses[i][k] != NULL; k++)
+            pb_cluster_proof_node_add_addresses(node, &arena, NULL, addresses[i][k]);
+        facts.hosts[i].node = node;
+    }
+    const struct node_proof_paths paths = node_proof_choose_paths(&facts, &arena);
+    for (size_t i = 0; i < paths.count; i++)
+        atl_buf_printf(&text, "%s %s %s\n", paths.items[i].from, paths.items[i].network,
+                       paths.items[i].address);
+    assert_string_equal(text.data, "n1 10.0.0.0/24 10.0.0.2\nn1 fd00::/64 fd00::3\nn2 10.0.0.0/24 10.0.0.3\n"
+                                   "n3 10.0.0.0/24 10.0.0.1\nn3 fd00::/64 fd00::1\n");
+}
+
 static void test_a_figure_blames_the_right_part(void **state)
 {
     static const struct {
@@ -132,13 +155,17 @@ static void test_a_figure_blames_the_right_part(void **state)
 
 static void test_an_unfinished_test_does_not_pass(void **state)
 {
-    static const char format[] =
-        "{\"state\":\"%s\",\"checks\":[{\"area\":\"host\",\"name\":\"fsync\",\"verdict\":\"ok\"%s}]}";
-    static const char *const cases[][3] = {{"done", "", "ok"},
-                                           {"done", ",\"finding\":\"no-target\"", "ok"},
-                                           {"done", ",\"finding\":\"of-next-year\"", "warning"},
-                                           {"stopped", "", ""},
-                                           {"stopped", ",\"finding\":\"lost-write\"", "failed"}};
+    static const char format[] = "{\"state\":\"%s\",\"checks\":[{\"area\":\"storage\",\"name\":\"create\","
+                                 "\"node\":\"n1\",\"verdict\":\"ok\"},"
+                                 "{\"area\":\"storage\",\"name\":\"create\",\"verdict\":\"ok\"%s}]}";
+    static const char *const cases[][3] = {
+        {"done", "", "ok"},
+        {"done", ",\"finding\":\"no-target\"", "ok"},
+        {"done", ",\"finding\":\"of-next-year\"", "warning"},
+        {"done", ",\"node\":\"n1\",\"finding\":\"little-space\"", "ok"},
+        {"done", ",\"node\":\"n2\",\"finding\":\"little-space\"", "incomplete"},
+        {"stopped", "", ""},
+        {"stopped", ",\"finding\":\"lost-write\"", "failed"}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
@@ -167,6 +194,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_plan_keeps_off_full_and_foreign_storages),
                                        cmocka_unit_test(test_only_a_dispensable_node_is_fenced),
+                                       cmocka_unit_test(test_each_subnet_gets_a_ring_of_pings),
                                        cmocka_unit_test(test_a_figure_blames_the_right_part),
                                        cmocka_unit_test(test_an_unfinished_test_does_not_pass),
                                        cmocka_unit_test(test_sums_that_are_missing_never_match)};

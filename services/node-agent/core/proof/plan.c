@@ -308,9 +308,9 @@ Atoll__Cluster__V1__ProofPlan *node_proof_plan(const Atoll__Cluster__V1__ProofSc
             (void)add_step(
                 &planner, "host", host->name,
                 "Measures the latency of fsync under the store, and of the links to the other nodes.");
-    (void)add_step(
-        &planner, "network", NULL,
-        "Sends small and full-sized frames between the nodes, on each vnet, bridge and VLAN of a guest.");
+    (void)add_step(&planner, "network", NULL,
+                   "Sends small and full-sized frames between the nodes, in their subnets, and on each vnet, "
+                   "bridge and VLAN of a guest.");
 
     for (const struct node_proof_host *host = facts->hosts; host < end; host++)
         if (node_proof_includes(scope, host->name) && host->fault == NULL)

@@ -40,6 +40,26 @@ uint32_t node_proof_find_other_guest(const Atoll__Cluster__V1__ListResourcesRepl
 const char *node_proof_find_risk(const struct node_proof_facts *facts, const char *node, uint32_t vmid,
                                  struct atl_arena *arena);
 
+/* --- paths.c --- */
+
+struct node_proof_path {
+    const char *network;
+    const char *from;
+    const char *to;
+    const char *address; /* of `to` */
+};
+
+struct node_proof_paths {
+    struct node_proof_path *items;
+    size_t count;
+    size_t capacity;
+};
+
+/* In each subnet, each node sends to the next one. Such a ring passes all ports, and each link between two
+ * switches. */
+struct node_proof_paths node_proof_choose_paths(const struct node_proof_facts *facts,
+                                                struct atl_arena *arena);
+
 /* --- scripts.c: busybox runs them, in the guests and on the host alike --- */
 
 enum node_proof_script {

@@ -70,6 +70,8 @@ static const struct finding {
     {"no-backup-storage", "skipped", "The node has no usable storage for backups.", NULL},
     {"no-target", "skipped", "No other tested node has the storage.", NULL},
     {"one-node", "skipped", "The network does not lead to another node.", NULL},
+    {"no-ping", "skipped", "The other node does not answer a ping, so the MTU of this network is not tested.",
+     NULL},
     {"back-early", "skipped",
      "The node was back before the manager moved its guest, so no other node had to start it.", NULL},
     {"firewall-off", "skipped", "The firewall is off.", NULL},
@@ -196,6 +198,29 @@ static void remove_names(Atoll__Cluster__V1__Proof *proof, struct atl_arena *are
     }
 }
 
+static bool has_started_guest(const Atoll__Cluster__V1__Proof *proof, const char *node)
+{
+    for (size_t i = 0; i < proof->n_checks; i++) {
+        const Atoll__Cluster__V1__ProofCheck *check = proof->checks[i];
+        if (strcmp(check->name, "create") == 0 && check->finding == NULL &&
+            (node == NULL || atl_text_is(check->node, node)))
+            return true;
+    }
+    return false;
+}
+
+/* A node that has none of the chosen storages leaves no gap. */
+static bool is_incomplete(const Atoll__Cluster__V1__Proof *proof)
+{
+    for (size_t i = 0; i < proof->n_checks; i++) {
+        const Atoll__Cluster__V1__ProofCheck *check = proof->checks[i];
+        if ((atl_text_is(check->finding, "little-space") || atl_text_is(check->finding, "little-memory")) &&
+            !has_started_guest(proof, check->node))
+            return true;
+    }
+    return !has_started_guest(proof, NULL);
+}
+
 Atoll__Cluster__V1__Proof *node_proof_present(const Atoll__Cluster__V1__Proof *stored, bool shares,
                                               struct atl_arena *arena)
 {
@@ -207,6 +232,8 @@ Atoll__Cluster__V1__Proof *node_proof_present(const Atoll__Cluster__V1__Proof *s
         if (strcmp(verdict, "failed") == 0 || (strcmp(verdict, "warning") == 0 && strcmp(worst, "ok") == 0))
             worst = verdict;
     }
+    if (!atl_text_is(worst, "failed") && is_incomplete(proof))
+        worst = "incomplete";
     /* A test that has not reached its end proves nothing, except its failures. */
     if (atl_text_is(proof->state, "done") || atl_text_is(worst, "failed"))
         pb_cluster_proof_set_verdict(proof, worst);
