@@ -101,8 +101,8 @@ CLONES = 50
 CRASH_FILE = "/var/lib/atoll/compute-agent/crash-at"
 # A random life leaves out the operations that need a second node, and those that the type lacks.
 BETWEEN_NODES = ("migrate", "replicate", "fail over")
-LACKING = {"lvm": ("snapshot", "template"), **dict.fromkeys(WITH_LUN, ("snapshot", "template", "clone", "add disk", "resize",
-                                                                      "delete and return"))}
+LACKING = {"lvm": ("snapshot", "template"),
+           **dict.fromkeys(WITH_LUN, ("snapshot", "template", "clone", "add disk", "resize", "delete and return"))}
 
 
 class Site:
