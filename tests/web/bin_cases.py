@@ -1,4 +1,6 @@
 """The bin. Guest ids 7980 to 7989."""
+import os
+
 from support.forms import FormCase
 
 
@@ -7,6 +9,11 @@ class Bin(FormCase):
         rest, page = self.env.rest, self.page
         rest.put("/cluster/options", delete="bin")
         self.addCleanup(rest.put, "/cluster/options", delete="bin")
+        folder = os.path.join(self.env.folder, "roomy")  # the bin keeps nothing on a disk that is almost full
+        self.env.run("sh", "-c", f"mkdir {folder} && mount -t tmpfs -o size=256M,mode=755 none {folder}")
+        self.addCleanup(self.env.run, "umount", "-l", folder)
+        rest.post("/storage", storage="roomy", type="dir", path=folder, content="images")
+        self.addCleanup(rest.delete, "/storage/roomy", force=1)
         page.open("/")
         page.find(".risks")
         page.wait("the offer", lambda: [button.click() for button in page.all("button", "Show all")] is not None
@@ -16,7 +23,7 @@ class Bin(FormCase):
         page.find("p", "stays here for 3 days")
 
         for vmid, name in ((7980, "gone"), (7981, "shop")):
-            rest.wait(rest.post(self.env.path("qemu"), vmid=vmid, name=name, scsi0="local:0.01"))
+            rest.wait(rest.post(self.env.path("qemu"), vmid=vmid, name=name, scsi0="roomy:0.01"))
             rest.wait(rest.delete(self.env.path("qemu", vmid)))
         page.open("/bin")
         page.find("td", "shop (7981)")
