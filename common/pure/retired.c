@@ -37,15 +37,20 @@ struct atl_retired atl_retired_read(const char *text, struct atl_arena *arena)
             retired.owners = atl_list_from_text(value, arena);
         else if (strcmp(key, "storages") == 0)
             retired.storages = atl_list_from_text(value, arena);
+        else if (strcmp(key, "guest") == 0)
+            atl_list_append(&retired.guests, value, arena);
     }
     return retired;
 }
 
 char *atl_retired_write(const struct atl_retired *retired, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "time: %" PRId64 "\nowners: %s\nstorages: %s\n", retired->time,
-                            atl_list_to_text(&retired->owners, arena),
-                            atl_list_to_text(&retired->storages, arena));
+    char *text = atl_arena_format(arena, "time: %" PRId64 "\nowners: %s\nstorages: %s\n", retired->time,
+                                  atl_list_to_text(&retired->owners, arena),
+                                  atl_list_to_text(&retired->storages, arena));
+    for (size_t i = 0; i < retired->guests.count; i++)
+        text = atl_arena_format(arena, "%sguest: %s\n", text, retired->guests.items[i]);
+    return text;
 }
 
 static bool reads_remains(struct atl_subject *subject, const char *path)

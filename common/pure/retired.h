@@ -5,6 +5,7 @@
  *     time: 1790000000
  *     owners: anna@pve,ben@pve
  *     storages: local,vault
+ *     guest: type=qemu&name=shop&time=1790000000
  *
  * compute-agent writes it when it deletes a guest. storage-agent writes it for the other ids without a guest,
  * and removes it. It may come late, so `nextid` and the creations of tenants also search the storages.
@@ -20,6 +21,7 @@ struct atl_retired {
     int64_t time;             /* backups up to this time are those of the deleted guest */
     struct atl_list owners;   /* the users who had VM.Allocate on it, or who allocated its first volume */
     struct atl_list storages; /* where it may have left something */
+    struct atl_list guests;   /* the lines of pure/former_guest.h, oldest first */
 };
 
 char *atl_retired_path(uint32_t vmid, struct atl_arena *arena);

@@ -2,8 +2,8 @@ find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
 atl_core(storage_agent_core core/volume.c core/image.c core/offer.c core/plan.c core/config.c core/types.c core/volume_chunk.c
   core/probe.c core/uses.c core/damage.c core/report.c core/prune.c core/secrets.c core/store_folder.c core/remains.c
-  core/unlisted.c core/snapshot_overlay.c core/lun.c
-  LIBS atl_identity atl_replica atl_ties atl_pbs_format atl_proto OpenSSL::Crypto)
+  core/unlisted.c core/snapshot_overlay.c core/lun.c core/inventory.c
+  LIBS atl_bin atl_identity atl_replica atl_ties atl_pbs_format atl_proto OpenSSL::Crypto)
 target_include_directories(storage_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_create.c drivers/dir_remove.c
   drivers/dir_snapshot.c drivers/dir_clone.c drivers/dir_backup.c drivers/dir_bitmap.c drivers/dir_download.c

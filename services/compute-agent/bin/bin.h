@@ -25,6 +25,9 @@ enum atl_code compute_bin_restore(struct compute_agent *compute, struct atl_requ
 void compute_bin_begin_return(Atoll__Bin__V1__Record *record, const char *node, uint32_t vmid,
                               struct atl_arena *arena);
 
+/* rpc_bring_back.c */
+void compute_bin_serve_deleted_guests(struct compute_agent *compute);
+
 /* rpc_volume.c */
 enum atl_code compute_bin_keep(struct compute_agent *compute, struct atl_request *request,
                                const Atoll__Bin__V1__KeepRequest *in, struct atl_error *err);

@@ -211,6 +211,7 @@ static enum atl_code open_bin(struct compute_agent *compute, void **ret_self,
     module->timer = atl_loop_timer(compute->loop, ATL_SECOND, ATL_SECOND, settle_entries, module);
     atl_tree_cache_on_change(compute->tree_cache, ATL_BIN_FOLDER, on_bin_change, module);
     ATL_SERVE(compute->bus, bin_v1_Bin, compute);
+    compute_bin_serve_deleted_guests(compute);
     *ret_self = module;
     return ATL_OK;
 }

@@ -147,8 +147,9 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     if (request != NULL && request->has_destroy_unreferenced_disks && request->destroy_unreferenced_disks)
         free_unreferenced(&worker);
     worker.driver->clean(&worker.host, worker.vmid);
+    const char *former = compute_bin_describe_former(&worker.guest, worker.spec->purge_jobs);
     compute_guest_leave_jobs(task, worker.vmid, worker.spec->purge_jobs);
-    return compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
+    return compute_guest_retire(&worker.guest, worker.spec->purge_jobs, former, err);
 }
 
 enum atl_code compute_ct_preview_destroy(struct atl_task *task, struct atl_error *err)

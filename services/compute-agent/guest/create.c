@@ -117,7 +117,8 @@ static enum atl_code claim_id(const struct compute_guest_create_options *options
     }
     if (code == ATL_OK && options->revives) {
         /* The backups are the guest's own again. The owners stay, in case the restore fails. */
-        const struct atl_retired revived = {.owners = retired.owners, .storages = retired.storages};
+        const struct atl_retired revived = {
+            .owners = retired.owners, .storages = retired.storages, .guests = retired.guests};
         const char *text = atl_retired_write(&revived, arena);
         atl_txn_exists(txn, path);
         atl_txn_put(txn, path, text, strlen(text));

@@ -152,7 +152,8 @@ enum atl_code compute_guest_write_both(const struct compute_guest_task *guest, c
     return atl_txn_send_wait(bus, &txn, 0, &revision, err);
 }
 
-enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, struct atl_error *err)
+enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, const char *former,
+                                   struct atl_error *err)
 {
     Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();
     const struct atl_task_call call = {
@@ -160,6 +161,7 @@ enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges
     const ProtobufCMessage *output = NULL;
     pb_storage_find_remains_request_set_vmid(&request, guest->vmid);
     pb_storage_find_remains_request_set_ignores_jobs(&request, purges_jobs);
+    pb_storage_find_remains_request_set_guest(&request, former);
     /* Without an answer, a record without owners protects the id until storage-agent has looked. */
     const char *record =
         atl_task_call_at(guest->task, &call, guest->arena, &output, NULL) == ATL_OK

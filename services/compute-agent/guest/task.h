@@ -54,9 +54,10 @@ ATL_MUST_CHECK enum atl_code compute_guest_write_both(const struct compute_guest
 /*
  * Deletes the file of a guest that was complete. If something with its id remains, the same transaction
  * retires the id (pure/retired.h). purges_jobs: the caller removes the id from the backup jobs.
+ * former: the guest's line for that record (pure/former_guest.h), or NULL.
  */
 ATL_MUST_CHECK enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs,
-                                                  struct atl_error *err);
+                                                  const char *former, struct atl_error *err);
 
 /*
  * A write fails if it exceeds a limit of the guest's pool. These two ask before a step that cannot be undone.

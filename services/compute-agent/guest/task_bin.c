@@ -4,6 +4,7 @@
 #include "atoll/bin/v1/record.msg.h"
 #include "atoll/storage/v1/kept.msg.h"
 #include "core/bin/belongings.h"
+#include "core/bin/former.h"
 #include "core/bin/text.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
@@ -136,7 +137,21 @@ static enum atl_code delete_placeholder(struct compute_guest_task *guest, struct
     if (purges || !transit->is_return)
         compute_guest_leave_jobs(guest->task, guest->vmid, purges);
     ATL_TRY(compute_bin_read_placeholder(guest, entry, err));
-    return compute_guest_retire(guest, purges, err);
+    return compute_guest_retire(
+        guest, purges, transit->is_return ? NULL : compute_former_describe(record, guest->arena), err);
+}
+
+char *compute_bin_describe_former(const struct compute_guest_task *guest, bool purges)
+{
+    Atoll__Bin__V1__Record record = pb_bin_record();
+    const char *jobs = "";
+    record.vmid = guest->vmid;
+    record.leaves_jobs = purges;
+    pb_bin_record_set_type(&record, guest->kind == &compute_vm_kind ? "qemu" : "lxc");
+    pb_bin_record_set_config(&record, (const uint8_t *)guest->file.bytes, guest->file.size);
+    if (compute_bin_read_text(guest, "jobs.cfg", &jobs, NULL) == ATL_OK)
+        compute_bin_note_sections(&record, "jobs.cfg", jobs, guest->arena);
+    return compute_former_describe(&record, guest->arena);
 }
 
 enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bin_entry *entry,

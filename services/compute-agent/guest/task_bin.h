@@ -29,6 +29,10 @@ ATL_MUST_CHECK enum atl_code compute_bin_delete(struct compute_guest_task *guest
                                                 const struct compute_bin_deletion *deletion,
                                                 bool *ret_is_kept, struct atl_error *err);
 
+/* Returns the line for compute_guest_retire() of a guest that skips the bin. Call it before it leaves its
+ * jobs. */
+char *compute_bin_describe_former(const struct compute_guest_task *guest, bool purges);
+
 /* What compute_bin_delete() would decide. Everything lives in the guest's arena. */
 struct compute_bin_verdict {
     enum atl_bin_fate fate; /* of the guest */

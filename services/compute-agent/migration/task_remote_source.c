@@ -11,6 +11,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "ct/task.h"
 #include "guest/crash.h"
+#include "guest/task_bin.h"
 #include "migration/module.h"
 #include "migration/remote.h"
 #include "migration/task_vm_source.h"
@@ -264,7 +265,7 @@ static enum atl_code remove_guest(struct source *source, struct atl_error *err)
 {
     for (size_t i = 0; i < source->guest.volume_count; i++)
         (void)compute_guest_free_volumes(source->task, &source->guest.volumes[i].volid, 1); /* it warns */
-    return compute_guest_retire(source->task, false, err);
+    return compute_guest_retire(source->task, false, compute_bin_describe_former(source->task, false), err);
 }
 
 static enum atl_code finish_move(struct source *source, struct atl_error *err)

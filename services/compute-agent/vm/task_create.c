@@ -279,8 +279,9 @@ static enum atl_code delete_for_good(struct compute_vm_task *worker, struct atl_
     free_own_volumes(worker);
     if (worker->spec->unreferenced)
         ATL_TRY(compute_guest_free_unreferenced(&worker->guest, &all, err));
+    const char *former = compute_bin_describe_former(&worker->guest, worker->spec->purge_jobs);
     compute_guest_leave_jobs(worker->task, worker->spec->vmid, worker->spec->purge_jobs);
-    return compute_guest_retire(&worker->guest, worker->spec->purge_jobs, err);
+    return compute_guest_retire(&worker->guest, worker->spec->purge_jobs, former, err);
 }
 
 enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *err)

@@ -1,2 +1,3 @@
 # Backups on storages of all types.
-target_sources(atoll-storage-agent PRIVATE listing.c rpc_places.c rpc_prune.c rpc_scan.c secrets.c server.c store_folder.c)
+target_sources(atoll-storage-agent PRIVATE listing.c rpc_inventory.c rpc_places.c rpc_prune.c rpc_scan.c secrets.c server.c
+  store_folder.c)

@@ -39,7 +39,8 @@ ATL_MUST_CHECK enum atl_code storage_backups_remove(const struct storage_backups
  */
 ATL_MUST_CHECK enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited);
 
-void storage_serve_pruning(struct storage_agent *agent); /* rpc_prune.c */
+void storage_serve_inventory(struct storage_agent *agent); /* rpc_inventory.c */
+void storage_serve_pruning(struct storage_agent *agent);   /* rpc_prune.c */
 atl_task_fn storage_prune_task;
 void storage_rpc_give_folder(struct storage_agent *agent, struct atl_request *request,
                              const Atoll__Backup__V1__GiveFolderRequest *in); /* store_folder.c */

@@ -233,5 +233,6 @@ void storage_serve_backups(struct storage_agent *agent)
 {
     ATL_SERVE(agent->bus, backup_v1_BackupPlaces, agent);
     storage_serve_pruning(agent);
+    storage_serve_inventory(agent);
     storage_serve_keys(agent);
 }

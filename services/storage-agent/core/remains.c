@@ -44,8 +44,9 @@ static bool is_needed(const struct storage_remains *remains, const struct atl_re
                 (remains->newest_volume != 0 && remains->newest_volume < now - FORGOTTEN_AFTER_S));
     if (!remains->is_complete || names_disabled_storage(remains, present))
         return true;
-    if (remains->has_guest) /* the record now only protects the former guest's backups from pruning */
-        return remains->has_backups && remains->oldest_backup <= present->time;
+    /* The record now only protects the backups of former guests from pruning, and names them. */
+    if (remains->has_guest)
+        return remains->has_backups && (remains->oldest_backup <= present->time || present->guests.count > 1);
     return remains->storages.count > 0 || remains->has_job;
 }
 
@@ -61,6 +62,7 @@ const struct atl_retired *storage_remains_record(const struct storage_remains *r
     if (present != NULL) {
         record->time = present->time;
         record->owners = present->owners;
+        record->guests = present->guests;
     }
     if (remains->has_backups && remains->newest_backup > record->time)
         record->time = remains->newest_backup;

@@ -1,6 +1,7 @@
 /* The service Remains. */
 #include "atoll/storage/v1/remains.msg.h"
 #include "bus/handlers.h"
+#include "pure/former_guest.h"
 #include "remains/remains.h"
 
 /* --- DescribeId --- */
@@ -9,7 +10,24 @@ struct search_op {                /* in the request's arena */
     struct storage_search search; /* must be the first member */
     struct atl_request *request;
     bool ignores_jobs;
+    const char *guest; /* may be NULL */
 };
+
+static struct atl_list list_former_guests(const struct search_op *op, int64_t now)
+{
+    const struct storage_search *search = &op->search;
+    const struct atl_file *file =
+        atl_tree_cache_get(search->agent->tree_cache, atl_retired_path(search->vmid, search->arena));
+    const struct atl_retired present = atl_retired_read(file != NULL ? file->bytes : NULL, search->arena);
+    if (op->guest == NULL)
+        return present.guests;
+    const struct atl_pool *pool = atl_acl_pool_of(atl_authorizer_acl(search->agent->authorizer), false,
+                                                  atl_arena_format(search->arena, "%" PRIu32, search->vmid));
+    struct atl_former_guest guest = atl_former_guest_read(op->guest, search->arena);
+    guest.pool = pool != NULL ? pool->id : NULL;
+    guest.time = now;
+    return atl_former_guests_add(&present, guest, search->arena);
+}
 
 /* If a storage has not answered, the id stays reserved until it does. */
 static void on_searched(struct storage_search *search)
@@ -27,6 +45,7 @@ static void on_searched(struct storage_search *search)
         struct atl_retired record = *needed;
         record.owners =
             atl_retired_owners(atl_authorizer_acl(search->agent->authorizer), search->vmid, search->arena);
+        record.guests = list_former_guests(op, record.time);
         reply.record = atl_retired_write(&record, search->arena);
     }
     atl_request_reply(op->request, &reply.base);
@@ -42,7 +61,8 @@ static void handle_describe(struct storage_agent *agent, struct atl_request *req
                                         .deadline = STORAGE_SEARCH_WAIT,
                                         .done = on_searched},
                              .request = request,
-                             .ignores_jobs = params->ignores_jobs};
+                             .ignores_jobs = params->ignores_jobs,
+                             .guest = params->guest};
     storage_search_begin(&op->search);
 }
 

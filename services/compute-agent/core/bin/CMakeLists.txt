@@ -1,3 +1,3 @@
 # The bin: pure decisions.
-target_sources(compute_core PRIVATE belongings.c text.c)
+target_sources(compute_core PRIVATE belongings.c former.c text.c)
 target_link_libraries(compute_core PUBLIC atl_bin)

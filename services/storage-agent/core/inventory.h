@@ -1,0 +1,52 @@
+/*
+ * Sorts the backups of all storages by their guests, and decides what a user sees of them.
+ *
+ * The user needs a right on the storage. Datastore.Allocate there shows everything. Otherwise a guest needs
+ * VM.Backup on its id. A deleted guest of a pool also needs a right on that pool, so the next tenant with the
+ * id sees nothing of it. The owners of the last guest of a free id see it while they may create it again.
+ */
+#ifndef STORAGE_CORE_INVENTORY_H
+#define STORAGE_CORE_INVENTORY_H
+
+#include "atoll/backup/v1/inventory.pb-c.h"
+#include "atoll/storage/v1/storage.pb-c.h"
+#include "pure/bin.h"
+#include "pure/map.h"
+
+/* Add all files first, then the backups, then the bin. It borrows all arguments. */
+struct storage_inventory {
+    /* The caller sets these, and zeroes the others. */
+    struct atl_arena *arena;
+    struct atl_subject *subject;
+    const Atoll__Backup__V1__InventoryRequest *request;
+
+    struct atl_map ids;
+    struct atl_map identities;               /* of the present guests */
+    struct atl_map guests;                   /* by their keys */
+    Atoll__Backup__V1__InventoryRow **items; /* the backups, and the storages that have not answered */
+    size_t count;
+    size_t capacity;
+};
+
+/* Add only the sources that pass this test. */
+bool storage_inventory_may_read(struct atl_subject *subject, const char *storage);
+
+/* Takes the files of guests and the records of retired ids, and ignores others. */
+void storage_inventory_add_file(struct storage_inventory *inventory, const char *path, const char *bytes,
+                                size_t size);
+
+struct storage_inventory_source {
+    char *storage;
+    char *node;
+    const Atoll__Storage__V1__ListContentReply *content; /* NULL: it has not answered */
+    char *reason;                                        /* why not */
+};
+void storage_inventory_add_source(struct storage_inventory *inventory,
+                                  const struct storage_inventory_source *source);
+void storage_inventory_add_bin(struct storage_inventory *inventory, const struct atl_bin *bin);
+
+/* Both lists begin with the storages that have not answered. */
+Atoll__Backup__V1__InventoryList storage_inventory_backups(struct storage_inventory *inventory);
+Atoll__Backup__V1__InventoryList storage_inventory_guests(struct storage_inventory *inventory);
+
+#endif
