@@ -3,7 +3,7 @@ import { runEach, type Failed } from '../core/bulk';
 import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
 import { parseUpid, placeOfTask } from '../core/task';
-import { notify } from '../ui/notices';
+import { notify, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/guest-actions';
 import { beginActivity } from './activities';
 import { describeError, request } from './api';
@@ -56,6 +56,8 @@ export interface Run {
     skipped: Guest[];
     warned?: boolean;
     link?: string;
+    /** Returns a link for the notice of the guests that succeeded. */
+    offer?: (done: Guest[]) => Promise<NoticeOptions['offer']>;
 }
 
 export function beginRun(label: string, guests: Guest[]): Run {
@@ -76,8 +78,15 @@ export async function endRun(
     const undone = new Set([...run.failures.map(({ item }) => item), ...skipped]);
     const done = guests.filter((guest) => !undone.has(guest));
     const failures = run.failures.filter(({ item }) => (stoppedAtMs.get(item.id) ?? 0) <= run.beganMs);
-    if (done.length)
-        notifyDone(`${label} · ${nameGuests(done)}`, { link, warned, undo: undo && (() => undo(done)) });
+    if (done.length) {
+        const offer = await run.offer?.(done);
+        notifyDone(`${label} · ${nameGuests(done)}`, {
+            link,
+            warned,
+            offer,
+            undo: undo && (() => undo(done)),
+        });
+    }
     if (skipped.length)
         notify(t('cancelled', { label, guests: nameGuests(skipped) }), { link, retry: () => again(skipped) });
     if (failures.length) {
@@ -100,8 +109,9 @@ export async function runForGuests(
     guests: Guest[],
     call: (guest: Guest) => Promise<unknown>,
     undo?: (done: Guest[]) => void,
+    offer?: Run['offer'],
 ): Promise<Guest[]> {
-    const run = beginRun(label, guests);
+    const run = { ...beginRun(label, guests), offer };
     const total = guests.length;
     let count = 0;
     let cancelled = false;
@@ -120,5 +130,5 @@ export async function runForGuests(
         }
     });
     activity?.end();
-    return endRun(run, (rest) => runForGuests(label, rest, call, undo), undo);
+    return endRun(run, (rest) => runForGuests(label, rest, call, undo, offer), undo);
 }

@@ -127,7 +127,7 @@ function phraseHits(words: string[], guests: Resource[]): Hit[] {
 }
 
 export function findHits(text: string): Hit[] {
-    const { notes, manual } = textHits(text);
+    const { deleted, notes, manual } = textHits(text);
     if (!text) return [];
     const words = wordsOf(text);
     const own = resourcesOf('qemu', 'lxc');
@@ -150,6 +150,7 @@ export function findHits(text: string): Hit[] {
         ...searchResources([...guests, ...others], text, MAX_RESOURCES).map(resourceHit),
         ...phraseHits(words, guests).slice(0, MAX_OTHERS),
         ...places.slice(0, MAX_OTHERS).map(placeHit),
+        ...deleted,
         ...(guests.some(makeFilter(text)) ? [list, ...notes, ...manual] : [...notes, ...manual, list]),
     ];
 }

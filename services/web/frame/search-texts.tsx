@@ -1,4 +1,4 @@
-// Finds words in the notes of the guests and in the manual. The hits appear when their answers arrive.
+// Finds deleted guests, and words in the notes and in the manual. The hits appear when their answers arrive.
 import { signal } from '@preact/signals';
 import { call } from '../app/api';
 import { go } from '../app/router';
@@ -9,11 +9,15 @@ import { Icon } from '../ui/icon';
 import type { Hit } from './search-hits';
 
 const TYPING_MS = 250;
+const MAX_DELETED = 4;
 const MAX_NOTES = 4;
 const MAX_SECTIONS = 3;
 const MIN_LENGTH = 2;
 
-const found = signal<{ text: string; notes: Hit[]; manual: Hit[] }>({ text: '', notes: [], manual: [] });
+type Hits = Record<'deleted' | 'notes' | 'manual', Hit[]>;
+const NO_HITS: Hits = { deleted: [], notes: [], manual: [] };
+
+const found = signal({ text: '', ...NO_HITS });
 let asked = '';
 let timer = 0;
 let sections: Promise<ManualSection[]> | undefined;
@@ -58,21 +62,36 @@ async function findInNotes(search: string): Promise<Hit[]> {
     }));
 }
 
+async function findDeleted(text: string): Promise<Hit[]> {
+    const { nameOfSaved, placeOfSaved, readDeletedGuests } = await import('../app/deleted-guests');
+    const wanted = text.toLowerCase();
+    return (await readDeletedGuests())
+        .filter((row) => row.vmid && `${nameOfSaved(row)} ${row.name ?? ''}`.toLowerCase().includes(wanted))
+        .slice(0, MAX_DELETED)
+        .map((row) => ({
+            icon: <Icon name="trash" tone="off" />,
+            label: nameOfSaved(row),
+            detail: t('deletedGuest'),
+            run: () => go(row['id-taken'] ? placeOfSaved(row) : `/guest/${row.vmid}`),
+        }));
+}
+
 function ask(text: string): void {
-    const keep = (part: 'notes' | 'manual') => (hits: Hit[]) => {
+    const keep = (part: keyof Hits) => (hits: Hit[]) => {
         if (text === asked) found.value = { ...found.peek(), [part]: hits };
     };
-    found.value = { text, notes: [], manual: [] };
+    found.value = { text, ...NO_HITS };
+    findDeleted(text).then(keep('deleted'), console.warn);
     void findInNotes(text).then(keep('notes'));
     void findInManual(text).then(keep('manual'));
 }
 
 /** Asks once the text has stopped changing, and subscribes the caller to the answers. '' forgets them. */
-export function textHits(text: string): { notes: Hit[]; manual: Hit[] } {
+export function textHits(text: string): Hits {
     if (text !== asked) {
         asked = text;
         clearTimeout(timer);
         if (text.length >= MIN_LENGTH) timer = setTimeout(() => ask(text), TYPING_MS);
     }
-    return found.value.text === text ? found.value : { notes: [], manual: [] };
+    return found.value.text === text ? found.value : NO_HITS;
 }

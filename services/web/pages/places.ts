@@ -47,6 +47,7 @@ export const places: Place[] = [
     { path: '/network/:tab?', view: lazy(() => import('./network/network')), title: () => t('network'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
     { path: '/firewall/:tab?', view: lazy(() => import('./firewall/firewall')), title: () => t('firewall'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup/backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/backups', view: lazy(() => import('./backup/all-backups')), title: () => t('backups'), tab: true, under: '/backup-jobs', needs: ['VM.Backup', 'Datastore.Allocate'] },
     { path: '/pools', view: lazy(() => import('./access/pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
     { path: '/fleets', view: lazy(() => import('./fleet/fleets')), title: () => t('fleets'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/desktop-pools', view: lazy(() => import('./fleet/desktop-pools')), title: () => t('desktopPools'), tab: true, under: '/guests', allows: seesFleets },

@@ -10,6 +10,8 @@ const MAX_NOTICES = 4;
 export interface NoticeOptions {
     /** The address of a task's log. */
     link?: string;
+    /** A link to what the user may want next. */
+    offer?: { label: string; href: string };
     undo?: () => void;
     retry?: () => void;
     failed?: boolean;
@@ -85,6 +87,11 @@ function NoticeBox({ notice }: { notice: Notice }) {
             {notice.link && (
                 <a href={notice.link} onClick={closeAnd()}>
                     {t('showLog')}
+                </a>
+            )}
+            {notice.offer && (
+                <a href={notice.offer.href} onClick={closeAnd()}>
+                    {notice.offer.label}
                 </a>
             )}
             {notice.undo && <button onClick={closeAnd(notice.undo)}>{t('undo')}</button>}

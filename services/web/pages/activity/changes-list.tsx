@@ -2,8 +2,10 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { call, requestAnswer } from '../../app/api';
+import { placeOfSaved, readDeletedGuests } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
 import { may } from '../../app/rights';
+import { useLoad } from '../../app/use-api';
 import { isUnpluggable } from '../../core/guest/guest-config';
 import { differingParts } from '../../core/property';
 import { isOn } from '../../core/schema';
@@ -18,6 +20,7 @@ import { Menu } from '../../ui/menu';
 import { Note } from '../../ui/note';
 import { Card, Loaded } from '../../ui/parts';
 import { describeTask } from '../../ui/tasks';
+import { t as backups } from '../../texts/all-backups';
 import { t } from '../../texts/changes';
 import { t as common } from '../../texts/common';
 import { formatTime } from '../../words/format';
@@ -39,6 +42,8 @@ export interface ChangeFilter {
 
 const PAGE_ENTRIES = 50;
 const MOST_ENTRIES = 5000;
+/** The bin notes the beginning of a deletion, and the record of changes its end. */
+const DELETION_SECONDS = 600;
 const FIRST_DIFFERENCES = 6;
 const METHODS_WITH_SWITCHES = [
     'PUT /nodes/{node}/qemu/{vmid}/config',
@@ -185,6 +190,20 @@ function Author({ entry }: { entry: Entry }) {
     );
 }
 
+/** Links the deletion of a guest to its way back, if it has one. */
+function WayBack({ entry }: { entry: Entry }) {
+    const { data = [] } = useLoad(entry.id, readDeletedGuests);
+    const distance = ({ deleted = 0 }) => Math.abs(deleted - entry.time);
+    const [row] = data
+        .filter((one) => `guest/${one.vmid}` === entry.object && distance(one) < DELETION_SECONDS)
+        .sort((a, b) => distance(a) - distance(b));
+    return row ? (
+        <a class="btn" href={placeOfSaved(row)}>
+            {backups('bringBackMore')}
+        </a>
+    ) : null;
+}
+
 function plugsRunningGuest({ object, part, difference = [] }: Entry): boolean {
     const [kind, name] = split(object);
     const guest = kind === 'guest' && !part ? findGuest(Number(name)) : undefined;
@@ -286,6 +305,9 @@ function Change({
                     </div>
                     <Author entry={entry} />
                 </div>
+                {entry.action === 'delete' && !entry.part && split(entry.object)[0] === 'guest' && (
+                    <WayBack entry={entry} />
+                )}
                 {entry.undoable ? (
                     <Button
                         icon="undo"

@@ -1,7 +1,9 @@
 // A list of backups, newest first, for a storage. The time line of a guest shares its actions.
 import { call, request } from '../../app/api';
+import { nameOfSaved, readDeletedGuests, type SavedGuest } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
 import { query } from '../../app/router';
+import { useLoad } from '../../app/use-api';
 import { isOn, toText } from '../../core/schema';
 import { formatValue } from '../../forms/answer';
 import type { Row } from '../../forms/data';
@@ -64,8 +66,11 @@ export function backupChanges(node: string) {
     };
 }
 
-function guestOf(row: Row): string {
+/** deleted: the deleted guests by their keys. */
+function guestOf(row: Row, deleted: Map<string | undefined, SavedGuest>): string {
     const vmid = toText(row.vmid);
+    const former = deleted.get(`${vmid}-${toText(row.identity).slice(0, 8)}`);
+    if (former) return nameOfSaved(former);
     const guest = findGuest(vmid);
     return guest && guest.type === row.subtype && !isOn(row.former)
         ? `${guest.name} (${vmid})`
@@ -73,6 +78,8 @@ function guestOf(row: Row): string {
 }
 
 export function StorageBackups({ node, storage }: { node: string; storage: string }) {
+    const { data = [] } = useLoad(storage, readDeletedGuests);
+    const deleted = new Map(data.map((row) => [row.guest, row]));
     return (
         <Section
             thing="backup"
@@ -86,7 +93,7 @@ export function StorageBackups({ node, storage }: { node: string; storage: strin
             order={(a, b) => Number(b.ctime) - Number(a.ctime)}
             columns={[
                 { title: t('time'), cell: (row) => formatValue('ctime', row.ctime) },
-                { title: t('guest'), cell: guestOf },
+                { title: t('guest'), cell: (row) => guestOf(row, deleted) },
                 'size',
                 'format',
                 { title: t('state'), cell: (row) => <BackupState row={row} /> },

@@ -1,5 +1,6 @@
 // Deletes guests, after a question that the server's previews fill.
 import { ApiError } from '../../app/api';
+import { offerReturn } from '../../app/deleted-guests';
 import { nameGuests, requestGuest, runForGuests } from '../../app/guest-calls';
 import { go, path } from '../../app/router';
 import { waitForTask } from '../../app/tasks';
@@ -54,7 +55,13 @@ export default async function deleteGuests(guests: Guest[]): Promise<void> {
     });
     if (!options) return;
     const params = Object.fromEntries(options) as Params;
-    const deleted = await runForGuests(common('delete'), guests, (guest) => deleteGuest(guest, params));
+    const deleted = await runForGuests(
+        common('delete'),
+        guests,
+        (guest) => deleteGuest(guest, params),
+        undefined,
+        offerReturn,
+    );
     const shown = /^\/guest\/(\d+)/.exec(path.peek())?.[1];
     if (deleted.some((guest) => String(guest.vmid) === shown)) go('/guests', { replace: true });
 }

@@ -13,11 +13,11 @@ import { Split } from '../../forms/panel';
 import { Button } from '../../ui/button';
 import { describeLock, GuestMarks } from '../../ui/guest-marks';
 import { Spinner, StateIcon } from '../../ui/icon';
+import { lazy } from '../../ui/lazy';
 import { Menu } from '../../ui/menu';
 import { Empty, Head, Tabs, Tags } from '../../ui/parts';
 import { t as common } from '../../texts/common';
 import { formatDuration } from '../../words/format';
-import { t } from '../../texts/guest';
 import { LastState } from './guest-last-state';
 import { GuestLaunch } from './guest-launch';
 import { guestPanels } from './guest-panels';
@@ -25,6 +25,8 @@ import GuestSummary from './guest-summary';
 import { guestTabs, tabLinks, type GuestProps } from './guest-tabs';
 import type { PlaceProps } from '../places';
 import { ImportedNote } from '../import/pve-links';
+
+const MissingGuest = lazy(() => import('./guest-missing'));
 
 function Detail({ guest }: GuestProps) {
     const busy = busyGuests.value.get(guest.id);
@@ -93,9 +95,7 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
         return (
             <>
                 <Head title={vmid} />
-                <Empty title={t('noGuest', { vmid })} text={t('noGuestWhy')}>
-                    <a href="/guests">{common('guests')}</a>
-                </Empty>
+                <MissingGuest vmid={vmid} />
             </>
         );
     }
