@@ -28,7 +28,8 @@ class TwoNodes(TestbedCase):
 
         volid = next(row["volid"] for row in rows if row["storage"] == "dumps")
         finish_task(rest, rest.post(f"{GUESTS}/100/restore", volid=volid))
-        self.assertEqual((self.config(2, "qemu", 100)["name"], str(rest.get("/cluster/backup/nightly")["vmid"])), ("far", "100"))
+        self.assertEqual(self.config(2, "qemu", 100)["name"], "far")
+        self.assertEqual(str(rest.get("/cluster/backup/nightly")["vmid"]), "100")
 
         self.testbed.pause(2)
         self.addCleanup(self.testbed.resume, 2)

@@ -77,7 +77,8 @@ class AllBackups(NodeCase):
         self.assertEqual([str(self.config("qemu", 100)[key]) for key in ("net0", "memory")], [net0, "96"])
         self.assertEqual([member["vmid"] for member in self.rest.get("/pools/shop")["members"]], [100])
         self.assertEqual((self.members("alone"), self.members("both")), (["100"], ["100", "101"]))
-        self.assertEqual({job["id"]: job["comment"] for job in self.rest.get("/cluster/backup")}, {"alone": "a&b", "both": "a&b"})
+        self.assertEqual({job["id"]: job["comment"] for job in self.rest.get("/cluster/backup")},
+                         {"alone": "a&b", "both": "a&b"})
         self.expect(100, ("till", "present", 2))
 
     def test_the_bin_comes_before_the_backups(self) -> None:
@@ -135,7 +136,8 @@ class AllBackups(NodeCase):
         self.assertEqual((ben.get(GUESTS), ben.get(BACKUPS)), ([], []))
         self.refused(500, "no deleted guest", self.bring_back, 400, ben, volid=row["volid"])
 
-        self.assertIn("job all-anns is not restored: Permission check failed", warnings_of(ann, "POST", f"{GUESTS}/400/restore"))
+        self.assertIn("job all-anns is not restored: Permission check failed",
+                      warnings_of(ann, "POST", f"{GUESTS}/400/restore"))
         wait_for("the restore", 60, lambda: "scsi0" in (config := ann.get(self.env.path("qemu", 400, "config")))
                  and "lock" not in config)
         self.assertNotIn("all-anns", json.dumps(self.rest.get("/cluster/backup")))

@@ -226,6 +226,7 @@ static const char *const table[][2] = {
     {"GET /cluster/@(events|notes)", USERS},
     {"POST /cluster/changes/{id}/blank", ""},
     {"* /cluster/@(bin|changes)*", USERS},
+    {"* /cluster/backup-info/@(backups|guests)*", USERS},
     {"GET /cluster/@(fleets|desktops|kubernetes|kubernetes-versions)", USERS},
     {"* /cluster/desktops/{fleet}/@(connect|return|rdp)", USERS},
     {"GET /cluster/@(fleets|kubernetes)/*", "PVE@(Admin|VMAdmin|VMUser|DesktopUser|Auditor|TemplateUser)"},
