@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """Backup stores in the buckets of MinIO, also behind a relay that adds faults."""
+import email.utils
+import itertools
 import re
 import threading
 import time
@@ -83,6 +85,19 @@ class Minio(s3_cases.ProviderCases):
             begin = time.monotonic()
             site.sync("busy") if number < 2 else site.task("busy", "verify")
             self.assertGreater(time.monotonic() - begin, 3, name)
+
+    def test_a_refused_time_is_sent_again_unless_the_clocks_differ(self) -> None:
+        site, relay = self.site, self.add_relay("skewed")
+        source, count = site.pair("skewed", client="skewed"), itertools.count()
+        relay.fault = lambda _: (403, "RequestTimeTooSkewed") if next(count) % 10 == 0 else None
+        source.back_up("1", DAY, disk_of(1, 2))
+        site.sync("skewed")
+        self.assertEqual(site.snapshots("skewed", "time"), [DAY])
+
+        relay.fault = lambda _: (403, "RequestTimeTooSkewed")
+        relay.added_headers = {"Date": email.utils.formatdate(time.time() + 3600, usegmt=True)}
+        with self.fails("differs by 3... s; set the clock of this node"):
+            site.sync("skewed")
 
     def test_a_bucket_without_versions_gets_no_version_id(self) -> None:
         """Cloudflare R2 is reported to name an id for each object, and to refuse it."""

@@ -108,6 +108,9 @@ enum atl_code backup_s3_read_page(const struct atl_xml *top, bool has_versions, 
     return ATL_OK;
 }
 
+#define SKEWED "RequestTimeTooSkewed"
+enum { SKEW_S = 300 }; /* providers allow 15 minutes, and some only 5 */
+
 /* The first row that fits decides. A 404 without a known word may come from a proxy, so it is not ABSENT. */
 static const struct failure {
     long status;      /* 0: any */
@@ -123,7 +126,7 @@ static const struct failure {
     {0, "InvalidAccessKeyId", ATL_E_IO, "; check access-key of the endpoint"},
     {0, "SignatureDoesNotMatch", ATL_E_IO, "; check secret-key of the endpoint"},
     {0, "AuthorizationHeaderMalformed", ATL_E_IO, "; check the region of the endpoint"},
-    {0, "RequestTimeTooSkewed", ATL_E_IO, "; set the clock of this node"},
+    {0, SKEWED, ATL_E_UNAVAILABLE, ""},
     {0, "InvalidObjectState", ATL_E_IO, "; a lifecycle rule has moved the object to an archive"},
     {0, "RequestTimeout", ATL_E_UNAVAILABLE, ""},
     {0, "SlowDown", ATL_E_LIMIT, ""},
@@ -154,6 +157,12 @@ enum atl_code backup_s3_read_failure(long status, const struct atl_xml *top, str
     return atl_fail(err, row->code, NULL, "the provider answers %ld%s%.48s%s%s", status,
                     word[0] != '\0' ? " " : "", word,
                     message[0] != '\0' ? atl_arena_format(arena, " (%.140s)", message) : "", row->advice);
+}
+
+bool backup_s3_blames_clock(const struct atl_xml *top, int64_t difference_s, struct atl_arena *arena)
+{
+    return strcmp(atl_xml_child_text(top, "Code", arena), SKEWED) == 0 &&
+           (difference_s >= SKEW_S || difference_s <= -SKEW_S);
 }
 
 atl_ns backup_s3_next_pause(struct backup_s3_retry *retry, enum atl_code code, const char *retry_after,

@@ -44,6 +44,10 @@ ATL_MUST_CHECK bool backup_s3_read_time(const char *text, int64_t *ret_time);
 enum atl_code backup_s3_read_failure(long status, const struct atl_xml *top, struct atl_arena *arena,
                                      struct atl_error *err);
 
+/* A provider also refuses the time of a request that was delayed. difference_s: its clock minus this node's.
+ */
+bool backup_s3_blames_clock(const struct atl_xml *top, int64_t difference_s, struct atl_arena *arena);
+
 /* The failures of one request. Starts zeroed, except for `tries_max`. */
 struct backup_s3_retry {
     unsigned int tries_max; /* a "slow down" counts half */

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "backup/format/snapshot.h"
 #include "backup/transfer.h"
@@ -188,6 +189,20 @@ static enum atl_code explain_transport(const struct s3_call *call, const struct 
     return atl_fail(err, may_pass ? ATL_E_UNAVAILABLE : ATL_E_IO, NULL, "%s", why->text);
 }
 
+static enum atl_code explain_refusal(struct s3_call *call, struct atl_error *err)
+{
+    const char *date = atl_http_client_header(call->client, "date");
+    struct tm time = {0};
+    const int64_t difference_s = date != NULL && strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &time) != NULL
+                                     ? timegm(&time) - atl_clock_wall_seconds()
+                                     : 0;
+    if (backup_s3_blames_clock(call->top, difference_s, &call->arena))
+        return atl_fail(err, ATL_E_IO, NULL,
+                        "the clock of the provider differs by %" PRId64 " s; set the clock of this node",
+                        difference_s);
+    return backup_s3_read_failure(atl_http_client_reply(call->client)->status, call->top, &call->arena, err);
+}
+
 static enum atl_code try_call(struct s3_call *call, struct atl_error *err)
 {
     struct backup_s3 *s3 = call->s3;
@@ -220,7 +235,7 @@ static enum atl_code try_call(struct s3_call *call, struct atl_error *err)
     pthread_mutex_unlock(&s3->lock);
     if (has_succeeded(call) && (call->top == NULL || strcmp(call->top->name, "Error") != 0))
         return ATL_OK;
-    return backup_s3_read_failure(atl_http_client_reply(call->client)->status, call->top, arena, err);
+    return explain_refusal(call, err);
 }
 
 /* Returns false to give up. */
