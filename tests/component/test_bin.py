@@ -176,6 +176,19 @@ class Guests(BinCase):
         self.assertEqual(self.inside(101, "cat /mark /data/mark"), ["root", "data"])
         self.assertEqual(self.read(100), {1})
 
+    def test_saved_memory_resumes_only_where_it_was(self) -> None:
+        self.make_vm(100, f"one:{TINY},format=qcow2", start=1)
+        self.task("qemu/100/snapshot", snapname="warm", vmstate=1)
+        self.delete("qemu", 100, force=1)
+        self.assertNotIn("WARN", self.restore(100))
+        self.assertIn("restoring the memory", self.task("qemu/100/snapshot/warm/rollback"))
+
+        self.delete("qemu", 100, force=1)
+        self.make_vm(100, f"one:{TINY},format=qcow2")  # it has the paths that the memory names
+        self.assertIn("the saved memory no longer fits", self.restore(100))
+        self.assertIn("boots instead", self.task("qemu/101/snapshot/warm/rollback"))
+        self.assertEqual([self.status("qemu", vmid)["status"] for vmid in (100, 101)], ["stopped", "running"])
+
     def test_a_volume_whose_name_is_taken_gets_another(self) -> None:
         self.make_vm(100, f"one:{TINY},format=raw", scsi1=f"one:{TINY},format=raw")
         self.write(100, 5)

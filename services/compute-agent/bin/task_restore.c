@@ -140,22 +140,47 @@ static enum atl_code tell_clones(struct return_op *op, struct atl_error *err)
 
 /* --- the task --- */
 
+/* The method has replaced the addresses that another guest has. */
+static bool is_as_deleted(const struct return_op *op, const struct atl_list *lost)
+{
+    const Atoll__Bin__V1__Record *record = op->entry.record;
+    for (size_t i = 0; i < record->n_volume; i++)
+        if (!atl_volid_same(record->volume[i]->volid, record->volume[i]->place))
+            return false;
+    return op->guest.vmid == record->vmid && lost->count == 0 &&
+           atl_text_is(atl_text_decode(record->config.data, record->config.len, op->guest.arena, NULL),
+                       op->spec->config);
+}
+
+static const char *compose_file(struct return_op *op)
+{
+    struct compute_guest_task *guest = &op->guest;
+    const Atoll__Bin__V1__Record *record = op->entry.record;
+    const char *config = op->spec->config;
+    struct atl_list lost = {0};
+    const char *text = compute_bin_place_volumes(config, record, guest->vmid, &lost, guest->arena);
+    for (size_t i = 0; i < lost.count; i++)
+        atl_task_warn(guest->task, "the bin did not keep volume '%s'; the guest comes back without it",
+                      lost.items[i]);
+    const char *disowned = compute_bin_disown_memory(text, guest->arena);
+    if (disowned != NULL && !is_as_deleted(op, &lost)) {
+        atl_task_warn(guest->task,
+                      "the saved memory no longer fits the VM. A rollback boots it instead; if it is "
+                      "hibernated, unlock it and start it");
+        text = disowned;
+    }
+    const char *saved = atl_guest_identity_read(config, strlen(config), record->vmid, guest->arena);
+    return atl_guest_identity_write(text, saved, guest->vmid, guest->arena);
+}
+
 static enum atl_code bring_back(struct return_op *op, struct atl_error *err)
 {
     struct compute_guest_task *guest = &op->guest;
     Atoll__Bin__V1__Record *record = op->entry.record;
-    struct atl_list lost = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TRY(compute_bin_read_placeholder(guest, &op->entry, err));
     ATL_TRY(find_places(op, err));
-    const char *placed =
-        compute_bin_place_volumes(op->spec->config, record, guest->vmid, &lost, guest->arena);
-    const char *saved =
-        atl_guest_identity_read(op->spec->config, strlen(op->spec->config), record->vmid, guest->arena);
-    atl_buf_text(&text, atl_guest_identity_write(placed, saved, guest->vmid, guest->arena));
-    for (size_t i = 0; i < lost.count; i++)
-        atl_task_warn(guest->task, "the bin did not keep volume '%s'; the guest comes back without it",
-                      lost.items[i]);
+    atl_buf_text(&text, compose_file(op));
     ATL_TRY(compute_bin_write(guest, &op->entry, NULL, err));
     ATL_TRY(compute_guest_check_file(guest, &text, err));
     ATL_TRY(restore_belongings(op, false, err));

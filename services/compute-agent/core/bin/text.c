@@ -96,6 +96,15 @@ char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *
     return atl_arena_strdup(arena, out.data ?: "");
 }
 
+char *compute_bin_disown_memory(const char *text, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line))
+        if (!atl_text_begins(line + strspn(line, " \t"), "vmstate-digest"))
+            atl_buf_add(&out, line, (size_t)(atl_text_next_line(line) - line));
+    return out.length < strlen(text) ? atl_arena_strdup(arena, out.data ?: "") : NULL;
+}
+
 char *compute_bin_setting_of(const char *text, const char *volid, struct atl_arena *arena)
 {
     for (const char *line = text; *line != '\0' && *line != '['; line = atl_text_next_line(line))

@@ -19,6 +19,12 @@ char *compute_bin_entry_of(const char *text, struct atl_arena *arena);
 char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *record, uint32_t vmid,
                                 struct atl_list *lost, struct atl_arena *arena);
 
+/*
+ * Saved memory names the id, the paths of the disks and the addresses, which another guest may have by now.
+ * Without its digest, Atoll does not resume it. Returns NULL if the text has no such memory.
+ */
+char *compute_bin_disown_memory(const char *text, struct atl_arena *arena);
+
 /* Returns the setting of the present configuration that names the volume, or NULL. */
 char *compute_bin_setting_of(const char *text, const char *volid, struct atl_arena *arena);
 /* Returns the text with the volume as an unused one, or NULL if no such setting is free. */

@@ -264,7 +264,7 @@ static enum atl_code start_after_rollback(struct compute_vm_task *worker, struct
 
     if (has_memory && saved->vmstate_digest == NULL)
         atl_task_warn(worker->task,
-                      "Atoll did not save the memory of this snapshot; the guest boots instead");
+                      "Atoll did not save the memory of this snapshot for this VM; the guest boots instead");
     else if (has_memory)
         worker->memory = saved;
     worker->passes_lock = NULL;
