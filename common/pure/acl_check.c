@@ -7,6 +7,7 @@
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
+#include "pure/owner.h"
 #include "pure/text.h"
 
 enum { PERM_DEPTH_MAX = 8 };
@@ -153,6 +154,7 @@ struct outcome { /* result of one path's rules for one subject */
 struct atl_subject_memo { /* two per path: for the user, for the token */
     struct outcome exact;
     struct outcome below;
+    struct outcome desktop; /* the user's rule on a desktop, which replaces no other rule */
     bool known;
 };
 
@@ -231,6 +233,11 @@ static void check_kind(const struct atl_subject *subject, const struct node *nod
             kind == ATL_SUBJECT_GROUP ? in_groups(subject, rule->subject) : strcmp(rule->subject, self) == 0;
         if (!mine)
             continue;
+        if (kind == ATL_SUBJECT_USER && strcmp(rule->role, ATL_DESKTOP_ROLE) == 0 &&
+            atl_text_begins(rule->path, "/vms/")) {
+            add_rule(&memo->desktop, acl->index, i, rule->propagate);
+            continue;
+        }
         add_rule(&exact, acl->index, i, rule->propagate);
         if (rule->propagate)
             add_rule(&below, acl->index, i, true);
@@ -257,6 +264,17 @@ static const struct atl_subject_memo *evaluate_node(struct atl_subject *subject,
     return memo;
 }
 
+/* Only NoAccess on the guest itself cancels the right on a desktop. */
+static void add_desktop(struct outcome *result, const struct atl_subject_memo *memo, bool is_exact)
+{
+    if (!is_exact || !memo->desktop.hit || memo->exact.none)
+        return;
+    if (result->none)
+        *result = memo->desktop;
+    result->granted.privs |= memo->desktop.granted.privs;
+    result->granted.propagate |= memo->desktop.granted.propagate;
+}
+
 /* Walks from "/" down to the path; the deepest rules win. From "/", only Administrator reaches the sites. */
 static struct outcome evaluate_path(struct atl_subject *subject, const char *path, bool token)
 {
@@ -275,6 +293,7 @@ static struct outcome evaluate_path(struct atl_subject *subject, const char *pat
                 result = *here;
                 result.length = length;
             }
+            add_desktop(&result, memo, length == whole);
         }
         if (length >= whole)
             break;

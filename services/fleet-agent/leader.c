@@ -28,7 +28,7 @@ struct leader {
 
 struct inspection {
     struct leader *leader;
-    atl_ns due;
+    atl_ns ended; /* 0: never */
     bool is_running;
 };
 
@@ -44,20 +44,22 @@ static void on_inspected(ATL_UNUSED const struct atl_reply *reply, void *user)
 {
     struct inspection *inspection = user;
     inspection->is_running = false;
-    inspection->due = atl_clock_monotonic() + INSPECT_PERIOD;
+    inspection->ended = atl_clock_monotonic();
     inspection->leader->inspecting--;
     inspection->leader->has_news = true;
 }
 
-static void start_inspection(struct leader *leader, const char *name)
+static void start_inspection(struct leader *leader, const struct fleet *fleet)
 {
+    const char *name = fleet->settings->fleet;
     struct inspection *inspection = atl_map_get(&leader->inspections, name);
     if (inspection == NULL) {
         inspection = atl_arena_new(leader->arena, struct inspection);
         inspection->leader = leader;
         atl_map_put(&leader->inspections, atl_arena_strdup(leader->arena, name), inspection, leader->arena);
     }
-    if (inspection->is_running || inspection->due > atl_clock_monotonic() ||
+    const atl_ns due = inspection->ended + (fleet->is_urgent ? PASS_PERIOD : INSPECT_PERIOD);
+    if (inspection->is_running || (inspection->ended != 0 && due > atl_clock_monotonic()) ||
         leader->inspecting >= INSPECTIONS_MAX)
         return;
 
@@ -252,7 +254,7 @@ static enum atl_code run_pass(struct leader *leader, struct atl_error *err)
     for (size_t i = 0; i < count; i++) {
         lead_fleet(&pass, &fleets[i]);
         if (fleet_kind_of(fleets[i].settings)->inspect != NULL)
-            start_inspection(leader, fleets[i].settings->fleet);
+            start_inspection(leader, &fleets[i]);
     }
     return ATL_OK;
 }

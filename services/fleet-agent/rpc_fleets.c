@@ -1,6 +1,7 @@
 /* The methods of fleets. They only change what is wanted; the leader does the work. */
 #include "agent.h"
 #include "atoll/fleet/v1/fleet.msg.h"
+#include "desktop/desktop.h"
 #include "pure/preview.h"
 #include "pure/text.h"
 
@@ -183,6 +184,7 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
         return fleet_answer_preview(call, &fleet, 1, err);
     }
 
+    const Atoll__Fleet__V1__Record before = *member->record;
     /* Without an id, the next job forgets the member and leaves the guest alone. */
     fleet_enter_phase(member->record, FLEET_REMOVING, fleet.now);
     if (in->keep) {
@@ -191,7 +193,12 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
         member->record->creation = NULL;
         member->record->is_busy = false;
     }
-    return fleet_store_member(call, &fleet, member, err);
+    ATL_TRY(fleet_store_member(call, &fleet, member, err));
+    if (!in->keep || !member->has_right)
+        return ATL_OK;
+    atl_oneshot_warn(call, atl_arena_format(call->arena, "%s loses the right on guest %" PRIu32, before.user,
+                                            before.vmid));
+    return fleet_desktop_revoke(call, &before, err);
 }
 
 ATL_ONESHOT(fleet_v1_Fleets_List) = {.answer = list_fleets};

@@ -182,6 +182,30 @@ class Settings(unittest.TestCase):
         self.assertIn("own-1 again", warnings_of(ben, "POST", f"{pool}/connect"))
         rest.wait(rest.delete(f"{FLEETS}/own", force=1), 300)
 
+    def test_the_right_on_a_desktop_adds_to_others_and_ends_with_the_membership(self) -> None:
+        rest, pool = self.rest, f"{DESKTOPS}/adds"
+        rest.post("/access/groups", groupid="admins")
+        rest.post("/access/users", userid="cem@pve", password="a long password", groups="admins")
+        for path in ("/fleets", "/vms"):
+            rest.put("/access/acl", path=path, roles="PVEVMAdmin", users="cem@pve")
+        cem = Rest(rest.url)
+        cem.login("cem@pve", "a long password")
+        for group in ("admins", "none"):
+            self.assertRaisesRegex(ApiError, "does not exist, or you lack", cem.post, DESKTOPS, fleet="adds", group=group,
+                                   **{"from": CT})
+        rest.put("/access/acl", path="/", roles="Administrator", users="cem@pve")
+        cem.wait(cem.post(DESKTOPS, fleet="adds", group="admins", max=1, **{"from": CT}), 300)
+        cem.post(f"{pool}/connect")
+        cem.post(f"{pool}/return")
+        card = wait_for("another desktop", 300, lambda: (got := cem.post(f"{pool}/connect"))["status"] == "running" and got, 1)
+        path = f"/vms/{card['vmid']}"
+        self.assertIn("VM.Allocate", cem.get("/access/permissions", path=path)[path])
+
+        self.assertIn("loses the right", warnings_of(cem, "DELETE", f"{FLEETS}/adds/members/{card['name']}", keep=1))
+        self.assertNotIn(path, [rule["path"] for rule in rest.get("/access/acl")])
+        rest.wait(rest.delete(self.env.path("lxc", card["vmid"]), force=1, **{"for-good": 1}), 300)
+        rest.wait(rest.delete(f"{FLEETS}/adds"), 300)
+
 
 if __name__ == "__main__":
     guests.make_images(None, None)

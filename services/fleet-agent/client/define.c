@@ -217,13 +217,26 @@ static enum atl_code check_blueprint(struct definition *new, struct atl_error *e
     return new->settings->image != NULL ? check_image(new, err) : check_template(new, err);
 }
 
+/* The users of the group get a card with the caller's title, so the caller must be able to see the group. */
+static enum atl_code check_group(struct definition *new, const Atoll__Fleet__V1__Fleet *before,
+                                 struct atl_error *err)
+{
+    const char *group = new->settings->group;
+    if (group == NULL || (before != NULL && atl_text_is(before->group, group)))
+        return ATL_OK;
+    const atl_privs any = atl_priv_from_text("Sys.Audit") | atl_priv_from_text("User.Modify") |
+                          atl_priv_from_text("Group.Allocate");
+    const char *path = atl_arena_format(new->fleet.arena, "/access/groups/%s", group);
+    if (atl_subject_may(&new->inventory->subject, path, any, 0) &&
+        atl_acl_group(new->inventory->acl, group) != NULL)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, "group", "group '%s' does not exist, or you lack Sys.Audit on %s",
+                    group, path);
+}
+
 static enum atl_code check_policy(struct definition *new, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Fleet *settings = new->settings;
-    const struct atl_acl *acl = new->inventory->acl;
-    if (settings->group != NULL && atl_acl_group(acl, settings->group) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "group", "group '%s' does not exist", settings->group);
-
     const struct atl_list nodes = atl_list_from_text(settings->policy->nodes, new->fleet.arena);
     for (size_t i = 0; i < nodes.count; i++)
         if (atl_map_get(&new->inventory->rows,
@@ -313,6 +326,7 @@ enum atl_code fleet_define(struct fleet_inventory *inventory, struct atl_change 
     new.fleet.head->is_deleting &= change->verb != ATL_POST;
     if (is_version && new.fleet.head->is_deleting)
         return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", change->id);
+    ATL_TRY(check_group(&new, change->before, err));
     ATL_TRY(check_policy(&new, err));
     if (is_version) {
         ATL_TRY(check_blueprint(&new, err));

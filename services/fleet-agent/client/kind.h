@@ -32,8 +32,8 @@ struct fleet_kind {
     fleet_step_fn *drain;  /* before the guest is stopped and deleted; it may have failed, or not run */
     fleet_step_fn *forget; /* after the guest is gone, or if it never existed */
 
-    /* Sets is_serial, is_apart, is_held or a problem. The leader calls it in each pass, so it only reads the
-     * cache. */
+    /* Sets is_serial, is_apart, is_held, is_urgent or a problem. The leader calls it in each pass, so it only
+     * reads the cache. */
     void (*shape)(struct fleet_inventory *inventory, struct fleet *fleet);
     /* Runs every half minute in a process of its own. It may retire members. */
     enum atl_code (*inspect)(struct fleet_inventory *inventory, struct fleet *fleet, struct atl_error *err);

@@ -94,6 +94,7 @@ struct fleet {
     bool is_serial; /* one member at a time is built or removed, and removals come first */
     bool is_apart;  /* at most one member on each node */
     bool is_held;   /* the plan builds and retires no member */
+    bool is_urgent; /* its inspection must not wait for its period */
 
     /* The results of a plan. */
     size_t changes;

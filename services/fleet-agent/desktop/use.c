@@ -94,6 +94,13 @@ static bool is_idle(struct fleet_api owner, const struct fleet_guest *guest)
     return false;
 }
 
+static bool has_left_group(const struct atl_acl *acl, const struct fleet *fleet,
+                           const struct fleet_member *member)
+{
+    return member->has_right && fleet->settings->group != NULL &&
+           !fleet_desktop_admits(acl, fleet->settings, member->record->user);
+}
+
 static enum atl_code inspect_desktop(const struct fleet_inventory *inventory, const struct fleet *fleet,
                                      struct fleet_member *member, struct atl_error *err)
 {
@@ -103,9 +110,8 @@ static enum atl_code inspect_desktop(const struct fleet_inventory *inventory, co
     Atoll__Fleet__V1__Record *record = member->record;
     if (!member->has_right)
         return ATL_OK;
-    const bool has_left = fleet->settings->group != NULL &&
-                          !fleet_desktop_admits(inventory->acl, fleet->settings, record->user);
-    if (has_left || (record->phase == FLEET_REMOVING && member->guest.presence == FLEET_PRESENT))
+    if (has_left_group(inventory->acl, fleet, member) ||
+        (record->phase == FLEET_REMOVING && member->guest.presence == FLEET_PRESENT))
         return fleet_desktop_revoke(inventory->call, record, err);
 
     const bool idles = seats->has_idle_minutes && fleet_is_serving(member) && is_idle(owner, &member->guest);
@@ -139,8 +145,10 @@ static enum atl_code revoke_right(struct fleet_job *job, ATL_UNUSED struct atl_e
     return ATL_OK;
 }
 
-static void check_group(ATL_UNUSED struct fleet_inventory *inventory, struct fleet *fleet)
+static void watch_group(struct fleet_inventory *inventory, struct fleet *fleet)
 {
+    for (size_t i = 0; i < fleet->members.count; i++)
+        fleet->is_urgent |= has_left_group(inventory->acl, fleet, fleet->members.items[i]);
     if (fleet->settings->group == NULL && !fleet->head->is_deleting)
         fleet->problem = "its group was deleted; set another";
 }
@@ -149,5 +157,5 @@ const struct fleet_kind fleet_desktop_kind = {.type = "desktop",
                                               .check_ready = fleet_check_agent,
                                               .drain = revoke_right,
                                               .forget = revoke_right,
-                                              .shape = check_group,
+                                              .shape = watch_group,
                                               .inspect = inspect_pool};
