@@ -30,7 +30,7 @@ static enum atl_code call_as_user(const struct atl_client *client, const struct 
     struct atl_oneshot_passed passed = {
         .rpc = rpc, .input = input, .user = client->user, .as_root = client->user == NULL};
     if (atl_text_begins(rpc->path ?: "", "/nodes/") ||
-        (atl_rpc_is_preview(rpc) && atl_message_field(rpc->input, "node") != NULL))
+        ((atl_rpc_is_preview(rpc) || rpc->path == NULL) && atl_message_field(rpc->input, "node") != NULL))
         passed.node = atl_message_text(rpc->input, input, "node", client->arena);
     return atl_oneshot_pass(client->link, &passed, client->arena, ret_output, err);
 }

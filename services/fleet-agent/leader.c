@@ -78,7 +78,8 @@ static enum atl_code inspect_fleet(struct atl_oneshot *call, const Atoll__Fleet_
     struct fleet fleet;
     ATL_TRY(fleet_open(&inventory, in->fleet, &fleet, err));
     const struct fleet_kind *kind = fleet_kind_of(fleet.settings);
-    return kind->inspect != NULL ? kind->inspect(&inventory, &fleet, err) : ATL_OK;
+    const enum atl_code code = kind->inspect != NULL ? kind->inspect(&inventory, &fleet, err) : ATL_OK;
+    return fleet_needs_sweep(&fleet) ? fleet_sweep_backups(&inventory, &fleet, err) : code;
 }
 
 /* --- one fleet --- */
@@ -253,7 +254,7 @@ static enum atl_code run_pass(struct leader *leader, struct atl_error *err)
 
     for (size_t i = 0; i < count; i++) {
         lead_fleet(&pass, &fleets[i]);
-        if (fleet_kind_of(fleets[i].settings)->inspect != NULL)
+        if (fleet_kind_of(fleets[i].settings)->inspect != NULL || fleet_needs_sweep(&fleets[i]))
             start_inspection(leader, &fleets[i]);
     }
     return ATL_OK;

@@ -8,7 +8,7 @@ ATL_ONESHOT_PROGRAM(program, fleet_agent);
 
 const struct fleet_kind *fleet_kind_of(const Atoll__Fleet__V1__Fleet *settings)
 {
-    static const struct fleet_kind plain = {.type = "plain", .check_ready = fleet_check_agent};
+    static const struct fleet_kind plain = {.type = "plain"};
     static const struct fleet_kind *const kinds[] = {&fleet_desktop_kind, &fleet_kube_kind};
     return ATL_FIND_POINTER(kinds, ATL_COUNT(kinds), type, settings->type) ?: &plain;
 }

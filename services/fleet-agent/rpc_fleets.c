@@ -69,14 +69,10 @@ static enum atl_code change_fleet(struct atl_oneshot *call, const void *in, stru
     return fleet_answer_change(call, (struct atl_change){.verb = ATL_PUT, .input = in}, err);
 }
 
-static enum atl_code preview_update(struct atl_oneshot *call, const Atoll__Fleet__V1__UpdateRequest *in,
-                                    struct atl_error *err)
+static enum atl_code roll_fleet_back(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                     struct atl_error *err)
 {
-    struct fleet fleet;
-    ATL_TRY(change_fleet(call, in, err)); /* it only checks */
-    ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));
-    fleet_foresee(&fleet, true);
-    return fleet_answer_preview(call, &fleet, 1, err);
+    return fleet_answer_rollback(call, in->fleet, err);
 }
 
 /* Commits the head, and with `has_settings` also fleets.cfg. */
@@ -111,7 +107,7 @@ static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V
         &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base}, err));
     if (atl_rpc_is_preview(call->rpc)) {
         fleet.wanted = in->count;
-        fleet_foresee(&fleet, false);
+        fleet_foresee(&fleet);
         return fleet_answer_preview(call, &fleet, 1, err);
     }
     fleet_resume(&fleet);
@@ -152,7 +148,7 @@ static enum atl_code delete_fleet(struct atl_oneshot *call, const Atoll__Fleet__
     fleet_resume(&fleet);
     fleet.head->is_deleting = true;
     if (atl_rpc_is_preview(call->rpc)) {
-        fleet_foresee(&fleet, false);
+        fleet_foresee(&fleet);
         return fleet_answer_preview(call, &fleet, 1, err);
     }
     return commit_fleet(&inventory, &fleet, false, err);
@@ -207,12 +203,14 @@ ATL_ONESHOT(fleet_v1_Fleets_Create) = {.answer_any = create_fleet, .work_any = f
 ATL_ONESHOT(fleet_v1_Fleets_Change) = {.answer_any = change_fleet};
 ATL_ONESHOT(fleet_v1_Fleets_Scale) = {.answer = scale_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_Update) = {.answer_any = change_fleet, .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Rollback) = {.answer = roll_fleet_back, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_Pause) = {.answer = switch_fleet};
 ATL_ONESHOT(fleet_v1_Fleets_Resume) = {.answer = switch_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_Delete) = {.answer = delete_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_ListMembers) = {.answer = list_members};
 ATL_ONESHOT(fleet_v1_Fleets_DeleteMember) = {.answer = delete_member};
 ATL_ONESHOT(fleet_v1_Fleets_ScalePreview) = {.answer = scale_fleet};
-ATL_ONESHOT(fleet_v1_Fleets_UpdatePreview) = {.answer = preview_update};
+ATL_ONESHOT(fleet_v1_Fleets_UpdatePreview) = {.answer_any = change_fleet};
+ATL_ONESHOT(fleet_v1_Fleets_RollbackPreview) = {.answer = roll_fleet_back};
 ATL_ONESHOT(fleet_v1_Fleets_DeletePreview) = {.answer = delete_fleet};
 ATL_ONESHOT(fleet_v1_Fleets_DeleteMemberPreview) = {.answer = delete_member};

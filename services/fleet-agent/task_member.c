@@ -114,26 +114,8 @@ static enum atl_code forget_member(struct fleet_job *job, struct atl_error *err)
     if (job->member.guest.presence == FLEET_FOREIGN)
         atl_task_log(job->call->task, "guest %" PRIu32 " is another guest, so it stays",
                      job->member.record->vmid);
+    ATL_TRY(fleet_note_former(job, err));
     return run_hook(job, job->kind->forget, err);
-}
-
-static enum atl_code await_ready(struct fleet_job *job, struct atl_error *err)
-{
-    const uint32_t limit_s = job->settings->policy->ready_timeout ?: 1800;
-    struct atl_wait wait = atl_wait_begin(limit_s * ATL_SECOND, 2 * ATL_SECOND);
-    struct atl_error cause = {0};
-    do {
-        FLEET_SCOPE(job->call);
-        if (run_hook(job, job->kind->check_ready, &cause) == ATL_OK)
-            return ATL_OK;
-        ATL_TRY(fleet_job_check(job, err));
-        struct fleet_guest guest = job->member.guest;
-        fleet_guest_observe(job->call, job->member.record, &guest, NULL);
-        if (guest.presence != FLEET_PRESENT || !atl_text_is(guest.node, job->member.guest.node))
-            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "node %s no longer answers for the guest",
-                            job->member.guest.node);
-    } while (atl_wait_pause(&wait));
-    return atl_fail(err, ATL_E_STATE, NULL, "not ready after %" PRIu32 " s: %s", limit_s, cause.text);
 }
 
 /* Each text is also a crash point. */
@@ -152,7 +134,8 @@ static const struct {
     [FLEET_DRAIN] = {"draining", drain_member},
     [FLEET_STOP] = {"stopping", stop_guest},
     [FLEET_DELETE] = {"deleting", delete_guest},
-    [FLEET_AWAIT_READY] = {"checking", await_ready},
+    [FLEET_PROTECT] = {"protecting", fleet_protect_member},
+    [FLEET_AWAIT_READY] = {"checking", fleet_await_ready},
     [FLEET_FORGET] = {"forgetting", forget_member},
     [FLEET_RENUMBER] = {"leaving the id to another guest", NULL},
     [FLEET_YIELD] = {"nothing to do now", NULL},

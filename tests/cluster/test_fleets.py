@@ -113,7 +113,7 @@ class Fleets(unittest.TestCase):
         return guest.run(int(member["node"][1:]), script)
 
     def test_01_a_fleet_spreads_scales_and_updates(self) -> None:
-        self.atoll("fleet create web --from shared --count 3 --tags web --vlan 7 --batch 1")
+        self.atoll("fleet create web --from shared --count 3 --tags web --vlan 7 --batch 1 --ready-after 2")
         self.await_members("web", *["ready"] * 3)
         self.assertEqual({row["node"] for row in self.members("web")}, {"n1", "n2", "n3"})
         config = self.rest.get(f"{path_of(self.members('web')[0])}/config")
@@ -245,7 +245,7 @@ class Fleets(unittest.TestCase):
 
     def test_07_a_personal_desktop_stays_with_its_user(self) -> None:
         self.atoll("desktop create office --from gold --group class --mode personal --max 2 --ready-when agent "
-                   "--idle-minutes 1 --idle-action hibernate")
+                   "--idle-minutes 1 --idle-action hibernate --ready-after 0")
         ann = self.log_in("ann")
         card = self.connect(ann, "office")
         self.assertRegex(self.rest.get(f"{path_of(card)}/config")["virtio0"], "base-.*/vm-")

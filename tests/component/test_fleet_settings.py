@@ -15,7 +15,7 @@ from support.deploy import guests
 from support.namespaces import isolate
 from support.node import NodeEnv
 from support.paths import TOP
-from support.rest import ApiError, Rest, TaskError, warnings_of
+from support.rest import ApiError, Rest, warnings_of
 from support.settings import reference
 from support.wait import wait_for
 
@@ -37,6 +37,8 @@ CARD = {"fleet": "card", "display-name": "Room 4", "comment": "For guests", "pro
 ELSEWHERE = {"tests/cluster/test_fleets.py": "from count full nodes batch ready-when owner group mode max spares schedule "
                                              "peak-spares idle-minutes",
              "tests/web/test_fleets.py": "ready-timeout",
+             "tests/component/test_fleet_updates.py": "ready-after ready-port ready-command ha keep-backups",
+             "tests/component/test_fleet_settings.py": "delete-first keep-previous",
              "tests/cluster/test_kubernetes.py": "workers control-nodes version address programs registry csi-manifest "
                                                  "replace-after pod-range service-range",
              "services/fleet-agent/kubernetes/member.c": "pod-network"}
@@ -148,14 +150,16 @@ class Settings(unittest.TestCase):
         rest, shop = self.rest, f"{FLEETS}/shop"
         memory = int(rest.get(self.env.path("lxc", CT, "config"))["memory"])
         rest.post("/pools", poolid="team/small", **{"max-memory": 2 * memory})
-        request = {"fleet": "shop", "pool": "team/small", "from": CT}
+        request = {"fleet": "shop", "pool": "team/small", "from": CT, "ready-after": 0}
         self.assertRaisesRegex(ApiError, f"max-memory .* template needs {3 * memory}", rest.post, FLEETS, count=2, **request)
         rest.wait(rest.post(FLEETS, **request), 300)
         self.assertRaisesRegex(ApiError, "max-memory", rest.post, f"{shop}/scale", count=2)
         self.assertRaisesRegex(ApiError, "max-memory", rest.post, f"{shop}/update", memory=memory + 16)
-        self.assertRaisesRegex(TaskError, "paused", rest.wait, rest.post(f"{shop}/update"), 300)
-        for count in (0, 1):
-            rest.wait(rest.post(f"{shop}/scale", count=count), 300)
+        rest.put("/pools", poolid="team/small", **{"max-memory": 3 * memory})
+        self.assertRaisesRegex(ApiError, f"needs {4 * memory} .* delete-first", rest.post, f"{shop}/update")
+        rest.put(shop, **{"delete-first": 1, "keep-previous": 0})
+        rest.wait(rest.post(f"{shop}/update"), 300)
+        wait_for("the end of the old template", 60, lambda: len(rest.get(f"{shop}/members")) == 2)
         self.assertEqual([member["version"] for member in rest.get(f"{shop}/members")], [2, 2])
         rest.wait(rest.delete(shop), 300)
         self.assertIn("lower max", warnings_of(rest, "POST", DESKTOPS, group="class", spares=0, **request))

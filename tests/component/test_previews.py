@@ -157,8 +157,10 @@ class Generated(PreviewCase):
 
     def case_fleet(self, method: str) -> Row:
         self.make("qemu")
-        count = 1 if method == "update" else 2
-        self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=count, **{"from": ID}), 120)
+        count = 1 if method in ("update", "rollback") else 2
+        self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=count, **{"from": ID, "ready-after": 0}), 120)
+        if method == "rollback":
+            self.rest.wait(self.rest.post("/cluster/fleets/web/update"), 120)
         member = self.rest.get("/cluster/fleets/web/members")[0]["name"]
         if method == "deletemember":
             self.rest.post("/cluster/fleets/web/pause")  # a successor could get the same id

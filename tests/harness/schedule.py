@@ -259,6 +259,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.reach": (SDN, "tests/life/reach_"),
     "component.fleet_settings": ("services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                                  "proto/atoll/kubernetes/"),
+    "component.fleet_updates": ("services/fleet-agent/", "proto/atoll/fleet/", "services/compute-agent/ct/rpc_sockets.c"),
     "testbed.fleets": ("services/fleet-agent/", CONFIG + "workers/", CONFIG + "core/workers/", "common/pure/owner.h",
                        *API_CLIENT, *ON_DEMAND),
     "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/site.c", "common/http/websocket.", *API_CLIENT, *ON_DEMAND),

@@ -1,7 +1,8 @@
 # Containers.
 target_sources(atoll-compute-agent PRIVATE creations.c ct.c permissions.c rpc_actions.c rpc_clone.c rpc_create.c rpc_snapshot.c
-  rpc_start.c rpc_status.c rpc_update.c rpc_volumes.c task.c task_check.c task_clone.c task_create.c task_hotplug.c task_journal.c
-  task_operation.c task_power.c task_remove.c task_resize.c task_snapshot.c task_volumes.c spare_key.c)
+  rpc_sockets.c rpc_start.c rpc_status.c rpc_update.c rpc_volumes.c task.c task_check.c task_clone.c task_create.c
+  task_hotplug.c task_journal.c task_operation.c task_power.c task_remove.c task_resize.c task_snapshot.c task_volumes.c
+  spare_key.c)
 
 pkg_check_modules(LXC REQUIRED IMPORTED_TARGET lxc)
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)

@@ -573,6 +573,7 @@ ATL_HANDLERS(lxc_v1_Lxc, struct compute_ct_module, .List_try = compute_ct_rpc_li
 static void serve_methods(struct compute_ct_module *module)
 {
     ATL_SERVE(module->compute->bus, lxc_v1_Lxc, module);
+    compute_ct_serve_sockets(module);
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)

@@ -90,6 +90,7 @@ void compute_ct_rpc_get_status(struct compute_ct_module *module, struct atl_requ
 enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, struct atl_request *request,
                                             const Atoll__Lxc__V1__GetInterfacesRequest *in,
                                             struct atl_error *err);
+void compute_ct_serve_sockets(struct compute_ct_module *module);
 void compute_ct_rpc_create(struct compute_ct_module *module, struct atl_request *request,
                            const Atoll__Lxc__V1__CreateRequest *in);
 enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl_request *request,

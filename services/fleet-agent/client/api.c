@@ -6,6 +6,7 @@
 #include "atoll/access/v1/audit.atl.h"
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "io/wait.h"
 #include "pure/audit.h"
 #include "pure/text.h"
 
@@ -209,6 +210,22 @@ enum atl_code fleet_agent_read_process(struct fleet_api api, const struct fleet_
     pb_qemu_agent_exec_status_request_set_vmid(&request, guest->vmid);
     pb_qemu_agent_exec_status_request_set_pid(&request, pid);
     return ATL_CALL(fleet_client(api), qemu_v1_Qemu_AgentExecStatus, &request, ret_process, err);
+}
+
+enum atl_code fleet_agent_test(struct fleet_api api, const struct fleet_guest *guest, const char *command,
+                               atl_ns limit, struct atl_error *err)
+{
+    int64_t pid = 0;
+    ATL_TRY(fleet_agent_exec(api, guest, (const char *const[]){"/bin/sh", "-c", command}, NULL, &pid, err));
+    for (struct atl_wait wait = atl_wait_begin(limit, 100 * ATL_MS); atl_wait_pause(&wait);) {
+        const Atoll__Qemu__V1__AgentExecStatusReply *process = NULL;
+        ATL_TRY(fleet_agent_read_process(api, guest, pid, &process, err));
+        if (process->exited)
+            return process->has_exitcode && process->exitcode == 0
+                       ? ATL_OK
+                       : atl_fail(err, ATL_E_STATE, NULL, "the command has failed");
+    }
+    return atl_fail(err, ATL_E_STATE, NULL, "the command did not end in time");
 }
 
 /* --- tasks --- */

@@ -51,7 +51,7 @@ void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Recor
 void fleet_guest_set_status(struct fleet_guest *guest, const char *status, const char *qmp_status,
                             const char *lock, const char *ha_state);
 
-/* These three call the guest agent of a VM. */
+/* These four call the guest agent of a VM. */
 ATL_MUST_CHECK enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *guest,
                                               struct atl_error *err);
 /* command has the program and two arguments. input may be NULL. */
@@ -61,6 +61,9 @@ ATL_MUST_CHECK enum atl_code fleet_agent_exec(struct fleet_api api, const struct
 ATL_MUST_CHECK enum atl_code fleet_agent_read_process(
     struct fleet_api api, const struct fleet_guest *guest, int64_t pid,
     const Atoll__Qemu__V1__AgentExecStatusReply **ret_process, struct atl_error *err);
+/* Runs a command with /bin/sh. Errors: also ATL_E_STATE it has failed, or has not ended within the limit. */
+ATL_MUST_CHECK enum atl_code fleet_agent_test(struct fleet_api api, const struct fleet_guest *guest,
+                                              const char *command, atl_ns limit, struct atl_error *err);
 
 /* Waits as atl_client_wait_task() does, without patience. A stop leaves the other task running. */
 ATL_MUST_CHECK enum atl_code fleet_task_wait(struct atl_oneshot *call, const char *upid,

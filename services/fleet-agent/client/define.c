@@ -195,6 +195,11 @@ static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
                     bridge);
 }
 
+static enum atl_code check_source(struct definition *new, struct atl_error *err)
+{
+    return new->settings->image != NULL ? check_image(new, err) : check_template(new, err);
+}
+
 static enum atl_code check_blueprint(struct definition *new, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Blueprint *blueprint = new->settings->blueprint;
@@ -213,8 +218,7 @@ static enum atl_code check_blueprint(struct definition *new, struct atl_error *e
     if (new->fleet.nodes.count == 0)
         return atl_fail(err, ATL_E_INVALID, "nodes",
                         "no node is online, out of maintenance, and has the storage");
-    ATL_TRY(check_bridge(new, err));
-    return new->settings->image != NULL ? check_image(new, err) : check_template(new, err);
+    return check_bridge(new, err);
 }
 
 /* The users of the group get a card with the caller's title, so the caller must be able to see the group. */
@@ -234,6 +238,22 @@ static enum atl_code check_group(struct definition *new, const Atoll__Fleet__V1_
                     group, path);
 }
 
+static enum atl_code check_ha(struct definition *new, const Atoll__Fleet__V1__Fleet *before, bool is_version,
+                              struct atl_error *err)
+{
+    bool has_ha = false;
+    for (size_t i = 0; i < new->fleet.members.count; i++)
+        has_ha |= new->fleet.members.items[i]->guest.has_ha;
+    if (!new->settings->policy->ha && has_ha &&is_version)
+        atl_oneshot_warn(new->inventory->call, "the new members get no HA resources, unless you set ha=1");
+    if (!new->settings->policy->ha || (!is_version && before != NULL && before->policy->ha))
+        return ATL_OK;
+    ATL_TRY(require_of_owner(new, "/", "", "Sys.Console", err));
+    return new->fleet.storage_is_shared
+               ? ATL_OK
+               : atl_fail(err, ATL_E_INVALID, "ha", "this needs the members on a shared storage");
+}
+
 static enum atl_code check_policy(struct definition *new, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Fleet *settings = new->settings;
@@ -243,10 +263,13 @@ static enum atl_code check_policy(struct definition *new, struct atl_error *err)
                         atl_arena_format(new->fleet.arena, "node/%s", nodes.items[i])) == NULL)
             return atl_fail(err, ATL_E_INVALID, "nodes", "node '%s' does not exist", nodes.items[i]);
 
-    if (makes_containers(new) &&
-        (settings->seats->has_idle_minutes || atl_text_is(settings->policy->ready_when, "agent")))
-        return atl_fail(err, ATL_E_INVALID, settings->seats->has_idle_minutes ? "idle-minutes" : "ready-when",
-                        "this needs a guest agent, and a container has none");
+    const char *of_agent = settings->policy->ready_command != NULL ? "ready-command" : NULL;
+    if (atl_text_is(settings->policy->ready_when, "agent"))
+        of_agent = "ready-when";
+    if (settings->seats->has_idle_minutes)
+        of_agent = "idle-minutes";
+    if (makes_containers(new) && of_agent != NULL)
+        return atl_fail(err, ATL_E_INVALID, of_agent, "this needs a guest agent, and a container has none");
     if (settings->seats->has_peak_minutes && settings->seats->schedule == NULL)
         atl_oneshot_warn(new->inventory->call, "peak-minutes has no effect without a schedule");
     if (settings->seats->idle_action != NULL && !settings->seats->has_idle_minutes)
@@ -297,67 +320,161 @@ static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__F
     return ATL_OK;
 }
 
-static void set_defaults(Atoll__Fleet__V1__Fleet *settings)
+static void set_defaults(Atoll__Fleet__V1__Fleet *settings, bool is_new)
 {
+    if (is_new && settings->policy->keep_backups == NULL && !atl_text_is(settings->mode, "personal"))
+        pb_fleet_policy_set_keep_backups(settings->policy, "30d");
     if (fleet_is_pool(settings))
         pb_fleet_fleet_set_mode(settings, settings->mode ?: "fresh");
     else if (!settings->has_count)
         pb_fleet_fleet_set_count(settings, 1);
 }
 
-enum atl_code fleet_define(struct fleet_inventory *inventory, struct atl_change *change, struct atl_txn *txn,
-                           struct atl_error *err)
+/* Loads the fleet with its new settings. `old` has the changed head of an update or a rollback, or none. */
+static enum atl_code load_definition(struct definition *new, const struct fleet *old, struct atl_error *err)
 {
-    ATL_TRY(atl_objects_change(&inventory->fleets, change, err));
-    struct definition new = {.inventory = inventory, .settings = change->after};
-    const bool is_version = change->verb == ATL_POST || change->table == &atl_msg_fleet_v1_UpdateRequest;
-    const char *from = atl_message_text(change->table, change->input, "from", inventory->call->arena);
-    pb_fleet_fleet_set_version(new.settings, new.settings->version + is_version);
-    set_defaults(new.settings);
-    ATL_TRY(set_owner(&new, change->before, err));
-    if (from != NULL)
-        ATL_TRY(set_source(&new, from, err));
+    ATL_TRY(fleet_load(new->inventory, new->settings->fleet, &new->fleet, err));
+    if (old->head == NULL)
+        return ATL_OK;
+    new->fleet.head = old->head;
+    new->fleet.head_revision = old->head_revision;
+    return old->head->is_deleting
+               ? atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", new->settings->fleet)
+               : ATL_OK;
+}
 
-    ATL_TRY(fleet_load(inventory, change->id, &new.fleet, err));
-    if (change->verb == ATL_POST && new.fleet.members.count > 0)
+static enum atl_code check_definition(struct definition *new, const Atoll__Fleet__V1__Fleet *before,
+                                      bool is_version, struct atl_error *err)
+{
+    ATL_TRY(check_group(new, before, err));
+    ATL_TRY(check_policy(new, err));
+    if (is_version) {
+        ATL_TRY(check_blueprint(new, err));
+        ATL_TRY(check_source(new, err));
+        fleet_resume(&new->fleet);
+    }
+    ATL_TRY(check_ha(new, before, is_version, err));
+    if (fleet_is_pool(new->settings))
+        warn_about_desktops(new);
+    else if (is_version)
+        return fleet_check_room(new->inventory, &new->fleet, new->settings->count, err);
+    return ATL_OK;
+}
+
+static enum atl_code define_fleet(struct definition *new, struct atl_change *change, struct atl_error *err)
+{
+    struct fleet_inventory *inventory = new->inventory;
+    struct atl_arena *arena = inventory->call->arena;
+    const bool is_new = change->verb == ATL_POST;
+    const bool is_update = change->table == &atl_msg_fleet_v1_UpdateRequest;
+    struct fleet old = {0};
+    if (is_update)
+        ATL_TRY(
+            fleet_load(inventory, atl_message_text(change->table, change->input, "fleet", arena), &old, err));
+    ATL_TRY(atl_objects_change(&inventory->fleets, change, err));
+    new->settings = change->after;
+    if (is_new || is_update)
+        pb_fleet_fleet_set_version(new->settings, is_update ? fleet_begin_update(&old) : 1);
+    set_defaults(new->settings, is_new);
+    ATL_TRY(set_owner(new, change->before, err));
+    const char *from = atl_message_text(change->table, change->input, "from", arena);
+    if (from != NULL)
+        ATL_TRY(set_source(new, from, err));
+
+    ATL_TRY(load_definition(new, &old, err));
+    if (is_new && new->fleet.members.count > 0)
         return atl_fail(err, ATL_E_INVALID, "fleet",
                         "a fleet of this name was cut from " FLEET_FILE
                         " and still has members; put its section back");
-    new.fleet.head->is_deleting &= change->verb != ATL_POST;
-    if (is_version && new.fleet.head->is_deleting)
-        return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", change->id);
-    ATL_TRY(check_group(&new, change->before, err));
-    ATL_TRY(check_policy(&new, err));
-    if (is_version) {
-        ATL_TRY(check_blueprint(&new, err));
-        fleet_resume(&new.fleet);
-    }
-    if (fleet_is_pool(new.settings))
-        warn_about_desktops(&new);
-    else if (is_version)
-        ATL_TRY(fleet_check_room(inventory, &new.fleet, new.settings->count, err));
+    if (is_new)
+        new->fleet.head = pb_fleet_head_new(arena);
+    return check_definition(new, change->before, is_new || is_update, err);
+}
+
+enum atl_code fleet_define(struct fleet_inventory *inventory, struct atl_change *change, struct atl_txn *txn,
+                           struct atl_error *err)
+{
+    struct definition new = {.inventory = inventory};
+    ATL_TRY(define_fleet(&new, change, err));
     fleet_txn_put_head(txn, &new.fleet);
     return ATL_OK;
+}
+
+/* Answers a preview instead, if the call is one. */
+static enum atl_code commit_definition(struct definition *new, struct atl_error *err)
+{
+    struct atl_oneshot *call = new->inventory->call;
+    if (atl_rpc_is_preview(call->rpc)) {
+        fleet_foresee(&new->fleet);
+        return fleet_answer_preview(call, &new->fleet, 1, err);
+    }
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    fleet_txn_put_head(&txn, &new->fleet);
+    fleet_txn_put_settings(&txn, new->inventory);
+    call->task_id = new->settings->fleet;
+    return atl_oneshot_commit(call, &txn, err);
 }
 
 enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change, struct atl_error *err)
 {
     struct fleet_inventory inventory = {.call = call};
-    ATL_TXN_AT_EXIT struct atl_txn txn;
-    atl_txn_init(&txn);
+    struct definition new = {.inventory = &inventory};
     change.table = call->rpc->input;
     ATL_TRY(fleet_inventory_read(&inventory, err));
-    ATL_TRY(fleet_define(&inventory, &change, &txn, err));
-
-    const Atoll__Fleet__V1__Fleet *settings = change.after;
-    if (change.type != NULL && strcmp(change.type, settings->type) != 0)
+    ATL_TRY(define_fleet(&new, &change, err));
+    if (change.type != NULL && strcmp(change.type, new.settings->type) != 0)
         return atl_fail(err, ATL_E_INVALID, "fleet", "fleet '%s' is not of the type %s", change.id,
                         change.type);
     if (change.table == &atl_msg_fleet_v1_UpdateRequest)
-        ATL_TRY(fleet_require_unmanaged(settings, err));
-    if (atl_rpc_is_preview(call->rpc))
+        ATL_TRY(fleet_require_unmanaged(new.settings, err));
+    return commit_definition(&new, err);
+}
+
+/* --- rollback --- */
+
+/* An ordinary guest may have been edited since its copy, and the id of a template may have another guest. */
+static enum atl_code check_previous_source(struct definition *new, const char *identity,
+                                           struct atl_error *err)
+{
+    const struct fleet_member *base = fleet_find_base(&new->fleet);
+    const struct fleet_guest *source = &new->fleet.source;
+    if (base != NULL && base->record->phase == FLEET_READY && base->guest.presence != FLEET_ABSENT)
         return ATL_OK;
-    fleet_txn_put_settings(&txn, &inventory);
-    call->task_id = change.id;
-    return atl_oneshot_commit(call, &txn, err);
+    if (new->settings->image != NULL ||
+        (source->is_template && identity != NULL && atl_text_is(source->identity, identity)))
+        return check_source(new, err);
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    "the template of version %" PRIu32 " is gone; update the fleet instead",
+                    new->settings->version);
+}
+
+enum atl_code fleet_answer_rollback(struct atl_oneshot *call, const char *name, struct atl_error *err)
+{
+    struct fleet_inventory inventory = {.call = call};
+    struct definition new = {.inventory = &inventory};
+    struct fleet old;
+    ATL_TRY(fleet_open(&inventory, name, &old, err));
+    new.settings = atl_objects_get(&inventory.fleets, name);
+    ATL_TRY(set_owner(&new, old.settings, err));
+    const Atoll__Fleet__V1__Fleet *previous = fleet_previous(&old);
+    const char *identity = old.head->previous_identity;
+    if (previous == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' has no previous version", name);
+
+    const Atoll__Fleet__V1__Fleet present = *new.settings;
+    fleet_begin_rollback(&old);
+    new.settings->version = previous->version;
+    new.settings->blueprint = previous->blueprint;
+    new.settings->template_ = previous->template_;
+    new.settings->image = previous->image;
+    ATL_TRY(load_definition(&new, &old, err));
+    ATL_TRY(check_blueprint(&new, err));
+    ATL_TRY(check_previous_source(&new, identity, err));
+    if (new.settings->image == NULL &&new.fleet.source.presence == FLEET_ABSENT) { /* only its copy is left */
+        new.settings->template_ = present.template_;
+        new.settings->image = present.image;
+    }
+    fleet_resume(&new.fleet);
+    return commit_definition(&new, err);
 }

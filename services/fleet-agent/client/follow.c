@@ -75,9 +75,10 @@ static enum atl_code report_fleet(struct follower *follower, const char *name, s
     const char *cluster = fleet.settings->part_of;
     follower->is_done = fleet_is_settled(&fleet);
     if (fleet.head->is_paused && !follower->is_done)
-        return atl_fail(err, ATL_E_STATE, NULL, "the %s is paused until 'atoll %s %s'%s%s",
+        return atl_fail(err, ATL_E_STATE, NULL, "the %s is paused until 'atoll %s %s'%s%s%s",
                         cluster != NULL ? "cluster" : "fleet",
                         cluster != NULL ? "kubernetes scale" : "fleet resume", cluster ?: name,
+                        fleet.head->update_began != 0 && row->has_previous_version ? " or a rollback" : "",
                         row->problem != NULL ? "; " : "", row->problem ?: "");
     if (row->problem != NULL && !follower->is_done)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "fleet '%s' waits: %s", name, row->problem);

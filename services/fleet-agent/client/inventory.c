@@ -92,7 +92,10 @@ static struct fleet_guest find_guest(const struct fleet_inventory *inventory, ui
                                 .vmid = vmid,
                                 .node = row->node,
                                 .is_container = atl_text_is(row->type, "lxc"),
-                                .is_template = row->template_};
+                                .is_template = row->template_,
+                                .has_address = strchr(row->ip ?: "", '.') != NULL,
+                                .has_ha = row->hastate != NULL,
+                                .identity = row->identity};
     fleet_guest_set_status(&guest, row->status, row->qmpstatus, row->lock, row->hastate);
     return guest;
 }
@@ -211,6 +214,9 @@ static void on_state_file(const char *path, const struct atl_file *file, void *u
 {
     struct fleet *fleet = user;
     const bool is_head = strcmp(atl_path_name(path), "head") == 0;
+    if (strcmp(atl_path_name(path), "formers") == 0)
+        fleet->formers =
+            (const void *)atl_unpack(&atl_msg_fleet_v1_Formers, file->bytes, file->size, fleet->arena);
     if (!is_head && !atl_text_begins(atl_path_name(path), "member-"))
         return;
 

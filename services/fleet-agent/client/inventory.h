@@ -69,6 +69,9 @@ ATL_MUST_CHECK enum atl_code fleet_define(struct fleet_inventory *inventory, str
 /* Answers a method that creates a fleet of this type, or changes one. */
 ATL_MUST_CHECK enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change,
                                                  struct atl_error *err);
+/* Answers a rollback. Errors: ATL_E_STATE there is no previous version, or its template is gone. */
+ATL_MUST_CHECK enum atl_code fleet_answer_rollback(struct atl_oneshot *call, const char *name,
+                                                   struct atl_error *err);
 /* Errors: ATL_E_DENIED the caller is neither the owner nor an administrator. */
 ATL_MUST_CHECK enum atl_code fleet_require_owner(struct fleet_inventory *inventory,
                                                  const Atoll__Fleet__V1__Fleet *settings,
@@ -96,7 +99,7 @@ ATL_MUST_CHECK enum atl_code fleet_answer_preview(struct atl_oneshot *call, cons
 
 /* --- room.c --- */
 
-/* Errors: ATL_E_INVALID so many members can never fit into the limits of their pool. */
+/* Errors: ATL_E_INVALID so many members, or their update, can never fit into the limits of their pool. */
 ATL_MUST_CHECK enum atl_code fleet_check_room(const struct fleet_inventory *inventory,
                                               const struct fleet *fleet, uint32_t members,
                                               struct atl_error *err);

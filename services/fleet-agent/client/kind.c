@@ -1,16 +1,7 @@
 /* The functions that the steps of all kinds share; see kind.h. */
 #include "client/kind.h"
 
-#include "pure/text.h"
-
 enum { CONFLICTS_MAX = 20 };
-
-enum atl_code fleet_check_agent(struct fleet_job *job, struct atl_error *err)
-{
-    if (!atl_text_is(job->settings->policy->ready_when, "agent"))
-        return ATL_OK;
-    return fleet_agent_ping(job->owner, &job->member.guest, err);
-}
 
 static enum atl_code read_own_record(const struct fleet_job *job, struct fleet_member *member,
                                      struct atl_error *err)

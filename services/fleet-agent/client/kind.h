@@ -27,10 +27,8 @@ struct fleet_kind {
     const char *type;
     fleet_step_fn *configure; /* before the first start */
     fleet_step_fn *prepare;   /* once the guest runs */
-    /* Returns ATL_OK if the member is ready. It is asked again until `ready-timeout`. */
-    fleet_step_fn *check_ready;
-    fleet_step_fn *drain;  /* before the guest is stopped and deleted; it may have failed, or not run */
-    fleet_step_fn *forget; /* after the guest is gone, or if it never existed */
+    fleet_step_fn *drain;     /* before the guest is stopped and deleted; it may have failed, or not run */
+    fleet_step_fn *forget;    /* after the guest is gone, or if it never existed */
 
     /* Sets is_serial, is_apart, is_held, is_urgent or a problem. The leader calls it in each pass, so it only
      * reads the cache. */
@@ -38,9 +36,6 @@ struct fleet_kind {
     /* Runs every half minute in a process of its own. It may retire members. */
     enum atl_code (*inspect)(struct fleet_inventory *inventory, struct fleet *fleet, struct atl_error *err);
 };
-
-/* The check of the plain kind, which follows `ready-when`. */
-fleet_step_fn fleet_check_agent;
 
 /* Stores the fields of the record that belong to the job. Errors: ATL_E_CANCELLED another job has the member.
  */

@@ -3,6 +3,7 @@
 #define FLEET_CORE_FLEET_H
 
 #include "atoll/fleet/v1/fleet.atl.h"
+#include "atoll/storage/v1/storage.pb-c.h"
 #include "pure/calendar.h"
 #include "pure/collection.h"
 #include "pure/owner.h"
@@ -43,6 +44,9 @@ struct fleet_guest {
     bool is_locked;  /* by an operation; a hibernated VM is not */
     bool is_resting; /* paused, hibernated, or about to be started by HA */
     bool is_template;
+    bool has_address; /* IPv4; only the list of resources tells this and the next two */
+    bool has_ha;
+    const char *identity;
     const char *marked_identity; /* its identity, if its notes have the mark; otherwise NULL */
 };
 
@@ -74,6 +78,7 @@ struct fleet {
     uint32_t wanted; /* members without a user */
     Atoll__Fleet__V1__Head *head;
     struct atl_revision head_revision;
+    const Atoll__Fleet__V1__Formers *formers; /* may be NULL */
     struct {
         struct fleet_member **items;
         size_t count;
@@ -131,6 +136,52 @@ bool fleet_is_outdated(const struct fleet *fleet, const struct fleet_member *mem
 /* True if the member counts towards `wanted`. */
 bool fleet_is_counted(const struct fleet *fleet, const struct fleet_member *member);
 
+/* --- versions.c --- */
+
+/* Returns the settings to which a rollback returns, or NULL. */
+Atoll__Fleet__V1__Fleet *fleet_previous(const struct fleet *fleet);
+/* Notes an update in the head, and returns its version. The fleet has the settings before it. */
+uint32_t fleet_begin_update(struct fleet *fleet);
+/* Notes a rollback in the head. The fleet has the settings before it. */
+void fleet_begin_rollback(struct fleet *fleet);
+/* True for the fleet's own template while it stays for a rollback. */
+bool fleet_keeps_base(const struct fleet *fleet, const struct fleet_member *base);
+/* True if a member that the fleet keeps is a clone of this template. */
+bool fleet_has_living_clones(const struct fleet *fleet, const struct fleet_member *base);
+/* True if a member that serves has an IPv4 address. */
+bool fleet_has_addresses(const struct fleet *fleet);
+
+/* --- readiness.c --- */
+
+struct fleet_watch {
+    int64_t began;
+    int64_t healthy_since; /* 0: it is not */
+    int64_t stopped_since;
+};
+enum fleet_health { FLEET_IS_STOPPED, FLEET_IS_UNHEALTHY, FLEET_IS_HEALTHY };
+enum fleet_verdict { FLEET_KEEP_WATCHING, FLEET_HAS_PASSED, FLEET_HAS_STOPPED, FLEET_HAS_TIMED_OUT };
+
+/* Returns the seconds for which a new member must stay healthy. */
+uint32_t fleet_healthy_time_s(const Atoll__Fleet__V1__Policy *policy, const Atoll__Fleet__V1__Record *record);
+uint32_t fleet_ready_limit_s(const Atoll__Fleet__V1__Policy *policy);
+/* Adds one observation of a new member. now is above 0. */
+enum fleet_verdict fleet_judge_health(struct fleet_watch *watch, const Atoll__Fleet__V1__Policy *policy,
+                                      const Atoll__Fleet__V1__Record *record, enum fleet_health health,
+                                      int64_t now);
+/* tables: as /proc/net/tcp and tcp6, from a guest. A socket on the loopback address does not count. */
+bool fleet_is_listening(const char *tables, uint32_t port);
+
+/* --- formers.c: the backups of deleted members --- */
+
+/* Returns 0 if they stay for ever. */
+int64_t fleet_keep_backups_s(const Atoll__Fleet__V1__Fleet *settings);
+/* True if the backups of a member expire. Its guest is gone. */
+bool fleet_expires_backups(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record);
+bool fleet_needs_sweep(const struct fleet *fleet);
+/* True if the member has made this backup, and it is not protected. */
+bool fleet_is_backup_of(const Atoll__Fleet__V1__Former *former, const Atoll__Storage__V1__ContentRow *backup);
+bool fleet_has_expired(const struct fleet *fleet, const Atoll__Fleet__V1__Former *former);
+
 /* --- place.c --- */
 
 /* True if the members are clones of a template that the fleet makes. */
@@ -148,9 +199,9 @@ bool fleet_place(struct fleet *fleet, Atoll__Fleet__V1__Record *record);
 void fleet_plan(struct fleet *fleet, size_t jobs);
 /*
  * For a preview: retires at once the members that the plans retire until the fleet has settled, and marks
- * them as changed. is_updated: the settings are about to get a new version.
+ * them as changed.
  */
-void fleet_foresee(struct fleet *fleet, bool is_updated);
+void fleet_foresee(struct fleet *fleet);
 
 /* --- step.c: the job of a member --- */
 
@@ -166,6 +217,7 @@ enum fleet_step {
     FLEET_DRAIN,
     FLEET_STOP,
     FLEET_DELETE,
+    FLEET_PROTECT, /* adds or removes the HA resource */
     /* These end the job. */
     FLEET_AWAIT_READY,
     FLEET_FORGET,

@@ -40,6 +40,16 @@ static char *name_member(const struct fleet *fleet, uint32_t number)
                             pattern + before + digits);
 }
 
+/* Outside an update, the user of a new desktop does not wait for its address. */
+static void set_demands(const struct fleet *fleet, Atoll__Fleet__V1__Record *record)
+{
+    const bool follows_others = atl_text_is(fleet->settings->type, "plain") && fleet_has_addresses(fleet);
+    pb_fleet_record_set_is_successor(record, fleet->head->update_began != 0);
+    pb_fleet_record_set_needs_address(record,
+                                      record->is_successor ? fleet->head->had_addresses : follows_others);
+    pb_fleet_record_set_wants_ha(record, fleet->settings->policy->ha);
+}
+
 struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base)
 {
     const uint32_t number = find_free_number(fleet, is_base);
@@ -53,6 +63,8 @@ struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base)
     record->version = fleet->settings->version;
     record->since = fleet->now;
     record->is_base = is_base;
+    if (!is_base)
+        set_demands(fleet, record);
 
     struct fleet_member *member = atl_arena_new(fleet->arena, struct fleet_member);
     *member = (struct fleet_member){.record = record, .guest.presence = FLEET_ABSENT, .is_changed = true};

@@ -2,6 +2,7 @@
  * One pass of the leader over a fleet. Its view of the guests may be late, so it only changes records. The
  * job of a member looks at the guest again before it acts.
  */
+#include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
 
 enum {
@@ -156,6 +157,40 @@ static bool has_silent_member(const struct fleet *fleet)
     return false;
 }
 
+/* An update must not use up the old members while the new ones die. A pool starts its spares again. */
+static bool has_stopped_successor(struct fleet *fleet)
+{
+    for (size_t i = 0; i < fleet->members.count && !fleet_is_pool(fleet->settings); i++) {
+        const struct fleet_member *member = fleet->members.items[i];
+        const struct fleet_guest *guest = &member->guest;
+        if (!member->record->is_successor || member->record->phase != FLEET_READY ||
+            member->record->since < fleet->head->update_began || fleet_is_outdated(fleet, member) ||
+            guest->presence != FLEET_PRESENT || guest->is_running || guest->is_locked)
+            continue;
+        fleet->problem = atl_arena_format(
+            fleet->arena, "the new member %s has stopped; start it, or roll back", member->record->name);
+        return true;
+    }
+    return false;
+}
+
+static bool lacks_room(const struct fleet *fleet, const struct census *census)
+{
+    return fleet->settings->policy->delete_first && fleet->head->update_began != 0 &&
+           census->current + census->old + census->leaving >= fleet->wanted;
+}
+
+static bool may_add_member(const struct fleet *fleet, const struct census *census, uint32_t batch)
+{
+    if (census->current >= fleet->wanted || census->building >= 2 * FLEET_JOBS_MAX ||
+        lacks_room(fleet, census))
+        return false;
+    if (census->old > 0 && census->current + census->old + census->leaving >= fleet->wanted + batch)
+        return false;
+    /* The failed members give their room and their names back first. */
+    return fleet->head->failures == 0 || census->leaving == 0;
+}
+
 /* Adds or retires one member. Returns false if there is nothing to do now. */
 static bool adjust_number(struct fleet *fleet)
 {
@@ -172,22 +207,18 @@ static bool adjust_number(struct fleet *fleet)
         return (fleet->wanted == 0 || !has_silent_member(fleet)) &&
                retire(fleet, choose_surplus(fleet, false));
 
-    /* An old member goes when a new one serves in its place, or when a full pool needs its room. */
+    if (census.old > 0 && has_stopped_successor(fleet))
+        return false;
+
+    /* An old member goes when a new one serves in its place, or when its successor needs the room. */
     const struct fleet_member *base = fleet_find_base(fleet);
     const bool has_source = !fleet_needs_base(fleet) || (base != NULL && base->record->phase == FLEET_READY);
-    const bool needs_room =
-        census.all >= limit && census.current < fleet->wanted && changing < batch && has_source;
+    const bool needs_room = (census.all >= limit || lacks_room(fleet, &census)) &&
+                            census.current < fleet->wanted && changing < batch && has_source;
     if ((census.serving + census.old > fleet->wanted || needs_room || has_too_many) &&
         retire(fleet, choose_surplus(fleet, true)))
         return true;
-
-    if (census.current >= fleet->wanted || census.building >= 2 * FLEET_JOBS_MAX)
-        return false;
-    if (census.old > 0 && census.current + census.old + census.leaving >= fleet->wanted + batch)
-        return false;
-    if (fleet->head->failures > 0 && census.leaving > 0)
-        return false; /* the failed members give their room and their names back first */
-    return fleet_add_member(fleet, false) != NULL;
+    return may_add_member(fleet, &census, batch) && fleet_add_member(fleet, false) != NULL;
 }
 
 static bool has_clones(const struct fleet *fleet, const struct fleet_member *base)
@@ -203,8 +234,22 @@ static bool is_obsolete(const struct fleet *fleet, const struct fleet_member *me
     const Atoll__Fleet__V1__Record *record = member->record;
     const bool is_outdated = fleet_is_outdated(fleet, member) && fleet_is_alive(member);
     if (record->is_base)
-        return (is_outdated || fleet->head->is_deleting) && !has_clones(fleet, member);
+        return (is_outdated || fleet->head->is_deleting) && !has_clones(fleet, member) &&
+               !fleet_keeps_base(fleet, member);
     return fleet->head->is_deleting || (is_outdated && record->phase == FLEET_PREPARING);
+}
+
+/* A template that is about to go gives its room to the next one. */
+static bool has_leaving_base(const struct fleet *fleet)
+{
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        const struct fleet_member *member = fleet->members.items[i];
+        if (member->record->is_base && member->record->phase == FLEET_REMOVING &&
+            member->record->error == NULL && member->guest.presence == FLEET_PRESENT &&
+            !member->guest.is_locked)
+            return true;
+    }
+    return false;
 }
 
 static void keep_number(struct fleet *fleet)
@@ -215,7 +260,7 @@ static void keep_number(struct fleet *fleet)
     const bool is_emptying =
         !fleet_is_pool(fleet->settings) && fleet->wanted == 0 && take_census(fleet).all > 0;
     if (!is_emptying && fleet_needs_base(fleet) && fleet_find_base(fleet) == NULL &&
-        fleet->changes < FLEET_CHANGES_MAX)
+        !has_leaving_base(fleet) && fleet->changes < FLEET_CHANGES_MAX)
         (void)fleet_add_member(fleet, true);
     for (bool goes_on = true; goes_on;)
         goes_on = adjust_number(fleet);
@@ -276,6 +321,13 @@ void fleet_plan(struct fleet *fleet, size_t jobs)
             review_desktop(fleet, member);
         if (is_obsolete(fleet, member))
             (void)retire(fleet, member);
+        const bool wants_ha = fleet->settings->policy->ha && !member->record->is_base;
+        if (member->record->wants_ha != wants_ha && touch(fleet, member))
+            pb_fleet_record_set_wants_ha(member->record, wants_ha);
+    }
+    if (fleet->head->update_began != 0 && fleet_is_settled(fleet)) {
+        fleet->head->update_began = 0;
+        fleet->changes++;
     }
     remove_failed(fleet);
     keep_number(fleet);
@@ -288,29 +340,20 @@ static bool retire_foreseen(struct fleet *fleet, struct fleet_member *member)
     return retire(fleet, member);
 }
 
-static bool has_living_clones(const struct fleet *fleet, const struct fleet_member *base)
-{
-    for (size_t i = 0; i < fleet->members.count; i++)
-        if (fleet->members.items[i]->record->source == base->record->vmid &&
-            fleet->members.items[i]->record->phase != FLEET_REMOVING)
-            return true;
-    return false;
-}
-
-void fleet_foresee(struct fleet *fleet, bool is_updated)
+void fleet_foresee(struct fleet *fleet)
 {
     for (size_t i = 0; i < fleet->members.count; i++) {
         struct fleet_member *member = fleet->members.items[i];
-        if (fleet->head->is_deleting ||
-            (fleet_is_counted(fleet, member) && (is_updated || fleet_is_outdated(fleet, member))))
+        if (fleet->head->is_deleting || member->record->phase == FLEET_FAILED ||
+            (fleet_is_counted(fleet, member) && fleet_is_outdated(fleet, member)))
             (void)retire_foreseen(fleet, member);
     }
     for (bool goes_on = true; goes_on && take_census(fleet).current > fleet->wanted;)
         goes_on = retire_foreseen(fleet, choose_surplus(fleet, false));
     for (size_t i = 0; i < fleet->members.count; i++) {
         struct fleet_member *member = fleet->members.items[i];
-        if (member->record->is_base && (is_updated || fleet_is_outdated(fleet, member)) &&
-            !has_living_clones(fleet, member))
+        if (member->record->is_base && fleet_is_outdated(fleet, member) &&
+            !fleet_has_living_clones(fleet, member) && !fleet_keeps_base(fleet, member))
             (void)retire_foreseen(fleet, member);
     }
 }

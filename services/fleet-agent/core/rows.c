@@ -120,6 +120,10 @@ Atoll__Fleet__V1__FleetRow *fleet_row(const struct fleet *fleet)
     row->outdated = tally.outdated;
     row->problem =
         fleet->head->failures >= FLEET_FAILURES_MAX ? fleet->head->last_error : fleet->head->problem;
+    row->backup_problem = fleet->formers != NULL ? fleet->formers->error : NULL;
+    const Atoll__Fleet__V1__Fleet *previous = fleet_previous(fleet);
+    if (previous != NULL)
+        pb_fleet_fleet_row_set_previous_version(row, previous->version);
 
     if (fleet_is_settled(fleet))
         row->progress = 1;

@@ -52,6 +52,9 @@ static enum atl_code check_seats(ATL_UNUSED struct atl_objects *objects, struct 
         return atl_fail(err, ATL_E_INVALID, "peak-spares", "it must not be below spares");
     if (atl_text_is(seats->idle_action, "hibernate") && !atl_text_is(settings->mode, "personal"))
         return atl_fail(err, ATL_E_INVALID, "idle-action", "only a personal desktop can hibernate");
+    if (fleet_is_pool(settings) && (settings->policy->ha || settings->policy->delete_first))
+        return atl_fail(err, ATL_E_INVALID, settings->policy->ha ? "ha" : "delete-first",
+                        "a desktop pool does not have this setting");
     return seats->schedule != NULL ? atl_calendar_parse(seats->schedule, &calendar, err) : ATL_OK;
 }
 

@@ -50,7 +50,7 @@ enum fleet_step fleet_next_step(const Atoll__Fleet__V1__Record *record, const st
     if (record->phase == FLEET_PREPARING)
         return choose_building(record, guest);
     if (record->phase != FLEET_REMOVING)
-        return FLEET_YIELD;
+        return record->wants_ha != record->has_ha ? FLEET_PROTECT : FLEET_YIELD;
     if (!record->is_drained)
         return FLEET_DRAIN;
     return guest->is_running || guest->is_resting ? FLEET_STOP : FLEET_DELETE;
@@ -106,6 +106,7 @@ bool fleet_note_step(Atoll__Fleet__V1__Record *record, enum fleet_step step, int
     case FLEET_START:
     case FLEET_STOP:
     case FLEET_DELETE:
+    case FLEET_PROTECT:
     case FLEET_FORGET:
         break;
     }

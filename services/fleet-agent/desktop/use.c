@@ -2,7 +2,6 @@
 #include "atoll/access/v1/access.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "desktop/desktop.h"
-#include "io/wait.h"
 #include "pure/text.h"
 
 /* It succeeds if logind has sessions, and all of them are idle. */
@@ -79,19 +78,7 @@ enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *
 /* An agent that is silent, or that names no user, does not mean idle. */
 static bool is_idle(struct fleet_api owner, const struct fleet_guest *guest)
 {
-    int64_t pid = 0;
-    if (fleet_agent_exec(owner, guest, (const char *const[]){"/bin/sh", "-c", IDLE_TEST}, NULL, &pid, NULL) !=
-        ATL_OK)
-        return false;
-
-    for (struct atl_wait wait = atl_wait_begin(5 * ATL_SECOND, 100 * ATL_MS); atl_wait_pause(&wait);) {
-        const Atoll__Qemu__V1__AgentExecStatusReply *process = NULL;
-        if (fleet_agent_read_process(owner, guest, pid, &process, NULL) != ATL_OK)
-            return false;
-        if (process->exited)
-            return process->has_exitcode && process->exitcode == 0;
-    }
-    return false;
+    return fleet_agent_test(owner, guest, IDLE_TEST, 5 * ATL_SECOND, NULL) == ATL_OK;
 }
 
 static bool has_left_group(const struct atl_acl *acl, const struct fleet *fleet,
@@ -154,7 +141,6 @@ static void watch_group(struct fleet_inventory *inventory, struct fleet *fleet)
 }
 
 const struct fleet_kind fleet_desktop_kind = {.type = "desktop",
-                                              .check_ready = fleet_check_agent,
                                               .drain = revoke_right,
                                               .forget = revoke_right,
                                               .shape = watch_group,

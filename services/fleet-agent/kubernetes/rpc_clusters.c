@@ -41,6 +41,8 @@ static enum atl_code add_fleet(struct fleet_kube *kube, const char *group,
 
     Atoll__Fleet__V1__Fleet *settings = change.after;
     settings->part_of = name;
+    if (group == NULL)
+        settings->policy->keep_backups = NULL;
     if (settings->image == NULL || settings->blueprint->guest != NULL)
         return atl_fail(err, ATL_E_INVALID, "image", "the nodes need the cloud image of a VM");
     return ATL_OK;
@@ -181,7 +183,7 @@ static enum atl_code preview_cluster(const struct fleet_kube *kube, struct atl_e
 {
     for (size_t i = 0; i < kube->fleet_count; i++) {
         kube->fleets[i].wanted = kube->fleets[i].settings->count;
-        fleet_foresee(&kube->fleets[i], false);
+        fleet_foresee(&kube->fleets[i]);
     }
     return fleet_answer_preview(kube->call, kube->fleets, kube->fleet_count, err);
 }

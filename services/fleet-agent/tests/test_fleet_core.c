@@ -1,4 +1,4 @@
-/* The schedule, the placement and the files of desktop pools. */
+/* The schedule, the placement, the readiness and the backups of members. */
 #include "atl_test.h"
 
 #include "atoll/fleet/v1/fleet.msg.h"
@@ -64,6 +64,75 @@ static void a_guest_cannot_add_lines_to_an_rdp_file(ATL_UNUSED void **state)
     assert_null(fleet_rdp_file(NULL, "ann@corp", &arena));
 }
 
+static void no_old_member_goes_while_a_new_one_is_stopped(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Fleet__V1__Fleet settings =
+        *read_settings("plain: lab\n\ttemplate 100\n\tversion 1\n\tcount 3\n", &arena);
+    struct fleet fleet = {
+        .arena = &arena, .now = 1, .wanted = 3, .head = pb_fleet_head_new(&arena), .settings = &settings};
+    for (size_t i = 0; i < 5; i++) {
+        if (i == 3)
+            settings.version = fleet_begin_update(&fleet);
+        struct fleet_member *member = fleet_add_member(&fleet, false);
+        member->record->phase = FLEET_READY;
+        member->guest = (struct fleet_guest){.presence = FLEET_PRESENT, .is_running = i != 4};
+    }
+    fleet_plan(&fleet, 0);
+    for (size_t i = 0; i < 5; i++)
+        assert_true(fleet_is_alive(fleet.members.items[i]));
+    assert_non_null(strstr(fleet.problem, "lab-5 has stopped"));
+}
+
+static void the_healthy_time_begins_again_after_a_failed_check(ATL_UNUSED void **state)
+{
+    const Atoll__Fleet__V1__Policy policy = pb_fleet_policy();
+    Atoll__Fleet__V1__Record record = pb_fleet_record();
+    struct fleet_watch watch = {0};
+    record.is_successor = true;
+    for (int64_t now = 1; now <= 106; now++)
+        assert_int_equal(fleet_judge_health(&watch, &policy, &record,
+                                            now == 45 ? FLEET_IS_STOPPED : FLEET_IS_HEALTHY, now),
+                         now == 106 ? FLEET_HAS_PASSED : FLEET_KEEP_WATCHING);
+}
+
+static void only_a_socket_that_listens_for_others_counts(ATL_UNUSED void **state)
+{
+    const char *tables =
+        "  sl  local_address rem_address   st\n   0: 00000000:0050 00000000:0000 0A 00\n"
+        "   1: 0100007F:0051 00000000:0000 0A 00\n   2: 0500000A:0052 0600000A:0053 01 00\n\n:";
+    for (uint32_t port = 80; port <= 83; port++)
+        assert_int_equal(fleet_is_listening(tables, port), port == 80);
+}
+
+static void backups_expire_only_for_a_deleted_throwaway(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Fleet__V1__Fleet *pool = read_settings(POOL "\tmode fresh\n\tkeep-backups 2d\n", &arena);
+    char identity[] = "a";
+    const Atoll__Fleet__V1__Record gone = {
+        .vmid = 100, .identity = identity, .is_drained = true, .has_data = true};
+    Atoll__Fleet__V1__Record other = gone;
+    Atoll__Fleet__V1__Fleet control = *pool;
+    control.part_of = control.fleet;
+    assert_true(fleet_expires_backups(pool, &gone));
+    assert_false(fleet_expires_backups(&control, &gone));
+    assert_false(fleet_expires_backups(read_settings(POOL "\tmode fresh\n", &arena), &gone));
+    other.is_personal = true;
+    assert_false(fleet_expires_backups(pool, &other));
+    other.is_personal = other.is_drained = false;
+    assert_false(fleet_expires_backups(pool, &other));
+
+    const Atoll__Fleet__V1__Former former = {.identity = identity, .deleted = 1000};
+    Atoll__Storage__V1__ContentRow backup = {
+        .identity = identity, .former = true, .has_ctime = true, .ctime = 1000};
+    assert_true(fleet_is_backup_of(&former, &backup));
+    backup.ctime++;
+    assert_false(fleet_is_backup_of(&former, &backup));
+    assert_false(fleet_has_expired(&(struct fleet){.settings = pool, .now = 999 + 2 * 86400}, &former));
+    assert_true(fleet_has_expired(&(struct fleet){.settings = pool, .now = 1000 + 2 * 86400}, &former));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -71,6 +140,10 @@ int main(void)
         cmocka_unit_test(a_faulty_line_never_becomes_a_default_that_deletes),
         cmocka_unit_test(members_spread_and_avoid_a_full_storage),
         cmocka_unit_test(a_guest_cannot_add_lines_to_an_rdp_file),
+        cmocka_unit_test(no_old_member_goes_while_a_new_one_is_stopped),
+        cmocka_unit_test(the_healthy_time_begins_again_after_a_failed_check),
+        cmocka_unit_test(only_a_socket_that_listens_for_others_counts),
+        cmocka_unit_test(backups_expire_only_for_a_deleted_throwaway),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

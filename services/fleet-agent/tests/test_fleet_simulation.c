@@ -200,6 +200,10 @@ static struct fleet plan(struct sim *sim)
     for (size_t i = 0; i < before; i++) {
         const struct fleet_member *member = fleet.members.items[i];
         const uint32_t phase = slot_of(sim, member->record->number)->record.phase;
+        const Atoll__Fleet__V1__Fleet *previous = fleet_previous(&fleet);
+        if (phase == FLEET_READY && member->record->is_base && !sim->head.is_deleting && previous != NULL)
+            CHECK(sim, member->record->phase == FLEET_READY || member->record->version != previous->version,
+                  "6: the previous template was retired");
         failed += member->record->phase == FLEET_FAILED;
         were_failed += phase == FLEET_FAILED;
         if (phase == FLEET_READY && member->guest.presence == FLEET_UNKNOWN && !member->record->is_base)
@@ -359,6 +363,22 @@ static void resume(struct sim *sim)
     sim->head.passes++;
 }
 
+/* way: 0 is a rollback, 1 nothing, and the others are an update. */
+static void change_version(struct sim *sim, uint32_t way)
+{
+    struct fleet fleet = load(sim);
+    const Atoll__Fleet__V1__Fleet *previous = fleet_previous(&fleet);
+    if (way > 1) {
+        sim->settings->version = fleet_begin_update(&fleet);
+        for (size_t i = 0; i < fleet.members.count; i++)
+            CHECK(sim, fleet_is_outdated(&fleet, fleet.members.items[i]), "6: a version has a used number");
+    } else if (way == 0 && previous != NULL) {
+        fleet_begin_rollback(&fleet);
+        sim->settings->version = previous->version;
+    }
+    sim->head = *fleet.head;
+}
+
 static void disturb(struct sim *sim)
 {
     struct guest *guest = &sim->guests[1 + draw(sim, 8)];
@@ -379,7 +399,7 @@ static void disturb(struct sim *sim)
     }
     if (strikes(sim, 20)) {
         sim->settings->count = sim->settings->seats->spares = draw(sim, 5);
-        sim->settings->version += draw(sim, 2);
+        change_version(sim, draw(sim, 4));
         resume(sim);
     }
 }
@@ -437,6 +457,7 @@ static void run_seed(uint64_t seed)
                          kinds[seed % 3], 4 + draw(&sim, 4), (int)(seed % 2));
     assert_int_equal(atl_objects_read(&file, text, strlen(text), NULL), ATL_OK);
     sim.settings = atl_objects_get(&file, "f");
+    sim.settings->policy->delete_first = !fleet_is_pool(sim.settings) && draw(&sim, 3) == 0;
     sim.is_shared = draw(&sim, 2) == 0;
     sim.has_base = draw(&sim, 3) == 0;
     for (int i = 0; i < STORM_TICKS; i++)

@@ -25,7 +25,9 @@ import { useDownloadNote } from './download-note';
 
 const SCHEDULE = ['schedule', 'peak-spares', 'peak-minutes'];
 const SEATS = [...SCHEDULE, 'idle-minutes', 'idle-action'];
-const POLICY = ['nodes', 'batch', 'ready-when', 'ready-timeout', 'owner', 'display-name', 'comment'];
+const READINESS = ['ready-when', 'ready-after', 'ready-port', 'ready-command', 'ready-timeout'];
+const UPDATES = ['batch', 'delete-first', 'keep-previous', 'keep-backups'];
+const POLICY = ['nodes', 'ha', ...UPDATES, ...READINESS, 'owner', 'display-name', 'comment'];
 
 interface Stock {
     images: (Option & { kind: string })[];
@@ -107,7 +109,8 @@ function absentFor({
     const source = guestOf(from);
     const isContainer = source ? source.type === 'lxc' : guest === 'ct';
     return [
-        ...(isContainer ? ['idle-minutes', 'ready-when'] : []),
+        ...(isContainer ? ['idle-minutes', 'ready-command'] : []),
+        ...(mode ? ['ha', 'delete-first'] : []),
         ...(isContainer && source ? ['sshkeys'] : []),
         ...(from && !source ? [] : ['guest', 'disk-size']),
         ...(schedule ? [] : SCHEDULE.slice(1)),
@@ -121,6 +124,8 @@ function effectiveFor({ from, fleet }: Values): Values {
         ...Object.fromEntries(['cores', 'memory', 'storage', 'bridge'].map((name) => [name, inherited])),
         'name-pattern': fleet ? `${fleet}-?` : '',
         'display-name': fleet ?? '',
+        'ready-when': t('automatic'),
+        'ready-after': t('automatic'),
         'idle-minutes': t('never'),
         schedule: t('never'),
     };
@@ -238,7 +243,9 @@ export function editForm(row: Fleet, stock: () => Stock): FormSpec {
         current: toValues(row),
         reread: () => call('GET /cluster/fleets/{fleet}', { fleet }),
         first: [
-            ...(isPool ? ['group', 'max', 'spares', 'protocol'] : ['batch', 'ready-when', 'nodes']),
+            ...(isPool
+                ? ['group', 'max', 'spares', 'protocol']
+                : ['batch', 'ready-when', 'ready-port', 'ha', 'nodes']),
             'display-name',
             'comment',
         ],

@@ -2,13 +2,14 @@
 import { call } from '../../app/api';
 import { go, path } from '../../app/router';
 import { titleOf, type Fleet } from '../../core/fleet';
+import type { Params } from '../../core/request';
 import { noteChange, runChange } from '../../forms/data';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/fleets';
 import { t as forms } from '../../texts/forms';
 import { confirm } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
-import { previewedRemoval } from '../../ui/preview';
+import { previewed, previewedRemoval } from '../../ui/preview';
 
 export interface Verb {
     name: string;
@@ -24,12 +25,21 @@ const isPaused = ({ status }: Fleet) => status === 'paused';
 
 export const listOf = (row: Fleet) => (isPool(row) ? '/desktop-pools' : '/fleets');
 
-function send(row: Fleet, verb: 'update' | 'pause' | 'resume', label: string): void {
+function send(row: Fleet, verb: 'update' | 'rollback' | 'pause' | 'resume', label: string): void {
     const answer = call(`POST /cluster/fleets/{fleet}/${verb}`, { fleet: row.fleet });
     void runChange(`${label} · ${titleOf(row)}`, answer.finally(noteChange));
 }
 
 export const resume = (row: Fleet) => send(row, 'resume', t('resume'));
+
+async function rollBack(row: Fleet): Promise<void> {
+    const { fleet } = row;
+    const verb = t('rollBack');
+    const calls = [(more: Params) => call('POST /cluster/fleets/{fleet}/rollback', { ...more, fleet })];
+    const text = t('aboutRollback', { version: row['previous-version'] ?? 0 });
+    if (await confirm({ title: `${verb} · ${titleOf(row)}`, verb, text, ...previewed({ calls, name: fleet }) }))
+        send(row, 'rollback', verb);
+}
 
 export function fleetVerbs(): Verb[] {
     const open =
@@ -44,6 +54,7 @@ export function fleetVerbs(): Verb[] {
         { name: 'schedule', icon: 'history', label: t('schedule'), applies: isPool, run: open('schedule') },
         { name: 'edit', icon: 'edit', label: common('edit'), applies: (row) => isPlain(row) || isPool(row), run: open('edit') },
         { name: 'source', icon: 'template', label: t('changeSource'), applies: isPool, run: open('update') },
+        { name: 'rollback', icon: 'history', label: t('rollBack'), applies: (row) => Boolean(row['previous-version']), run: (row) => void rollBack(row) },
         { name: 'pause', icon: 'pause', label: t('pause'), applies: (row) => !isPaused(row), run: (row) => send(row, 'pause', t('pause')) },
         { name: 'resume', icon: 'play', label: t('resume'), applies: isPaused, run: resume },
     ];

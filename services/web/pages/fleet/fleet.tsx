@@ -79,6 +79,7 @@ function Summary({ row }: { row: Fleet }) {
     return (
         <>
             <Trouble row={row} />
+            {row['backup-problem'] && <Note text={t('backupStays', { reason: row['backup-problem'] })} />}
             <div class="card stack fleet-facts">
                 <Facts
                     facts={[
@@ -86,6 +87,7 @@ function Summary({ row }: { row: Fleet }) {
                         [t(isPool ? 'readySpares' : 'readyMembers'), showReady(row)],
                         [t('source'), showSource(row)],
                         [t('version'), row.version],
+                        [t('previousVersion'), row['previous-version']],
                         ...(isPool ? factsOfPool(row) : []),
                         [t('owner'), row.owner],
                         [labelOf('comment'), row.comment],
