@@ -107,15 +107,21 @@ class Kubernetes(unittest.TestCase):
         with self.assertRaisesRegex(TaskError, "404"):
             self.task(f"{LAB}/upgrade", version="1.34.99")
         del self.fake.faults["fetch lab-control-1"]
+        self.fake.faults["upgrade lab-control-2"] = "no space"
+        self.assertRaisesRegex(TaskError, "no space", self.task, f"{LAB}/upgrade")
+        self.assertRaisesRegex(TaskError, "cannot go back", self.task, f"{LAB}/cancel")
+        del self.fake.faults["upgrade lab-control-2"]
         with self.assertRaisesRegex(TaskError, "lab-control-2: .*disruption budget"):
             self.task(f"{LAB}/upgrade")
         self.assertIn("upgrade has stopped", self.rest.get(LAB)["problem"])
+        self.assertRaisesRegex(ApiError, "control nodes have the new version", self.task, f"{LAB}/cancel")
         self.fake.shell(f"etcdctl snapshot status state/etcd-before-{NEW}.db")
 
         self.fake.faults.clear()
         self.task(f"{LAB}/upgrade")
         self.assertEqual(self.steps("save", "upgrade", "restart"), [
-            "save lab-control-1", *(f"{step} {name}" for step in ("upgrade", "restart") for name in CONTROLS),
+            "save lab-control-1", *(f"upgrade {name}" for name in CONTROLS[:2]),
+            *(f"{step} {name}" for step in ("upgrade", "restart") for name in CONTROLS),
             f"upgrade {WORKER}", f"restart {WORKER}"])
         self.assertEqual({row["version"] for row in (self.rest.get(LAB), *self.nodes().values())}, {NEW})
         self.assertNotIn("SchedulingDisabled", self.fake.shell("kubectl get nodes"))

@@ -41,7 +41,8 @@ ELSEWHERE = {"tests/cluster/test_fleets.py": "from count full nodes batch ready-
              "tests/component/test_fleet_settings.py": "delete-first keep-previous",
              "tests/cluster/test_kubernetes.py": "workers control-nodes version address programs registry csi-manifest "
                                                  "replace-after pod-range service-range",
-             "services/fleet-agent/kubernetes/member.c": "pod-network"}
+             "services/fleet-agent/kubernetes/member.c": "pod-network",
+             "services/fleet-agent/kubernetes/guest.c": "containerd"}
 
 
 def values_of(shapes: dict[str, tuple[Any, str]]) -> dict[str, Any]:
@@ -136,6 +137,17 @@ class Settings(unittest.TestCase):
         self.assert_shapes(f"{KUBERNETES}/lab", CONTROL_SHAPES)
         self.assertEqual({name: workers[name] for name in WORKER_SETTINGS}, WORKER_SETTINGS)
 
+    def test_an_administrator_adds_a_version_and_is_warned_of_its_end(self) -> None:
+        request = {"name": "old", "version": "1.20.3", "network": "nodes", "image": VM_IMAGE, "workers": 0}
+        self.assertRaisesRegex(ApiError, "not offered", self.rest.post, KUBERNETES, **request)
+        self.env.atoll("kubernetes", "version", "create", "--version", "1.20.15", "--end-of-life", "2022-02-28")
+        self.assertRegex(warnings_of(self.rest, "POST", KUBERNETES, **request), "(?s)no security fixes since 2022.*never run")
+        self.env.atoll("node", "check", self.env.name)
+        wait_for("the warning", 60, lambda: "old runs 1.20.3" in str(self.rest.get("/cluster/warnings")), 1)
+        self.rest.wait(self.rest.delete(f"{KUBERNETES}/old"), 300)
+        self.env.atoll("kubernetes", "version", "delete", "1.20.15")
+        self.assertFalse(any(row["own"] for row in self.rest.get(f"{KUBERNETES}-versions")))
+
     def test_a_pool_shows_its_card_and_names_settings_without_effect(self) -> None:
         warnings = warnings_of(self.rest, "POST", DESKTOPS, group="class", mode="personal", spares=0, **CARD, **WITHOUT_EFFECT,
                                **{"from": BARE_VM})
@@ -205,7 +217,7 @@ class Settings(unittest.TestCase):
         path = f"/vms/{card['vmid']}"
         self.assertIn("VM.Allocate", cem.get("/access/permissions", path=path)[path])
 
-        self.assertIn("loses the right", warnings_of(cem, "DELETE", f"{FLEETS}/adds/members/{card['name']}", keep=1))
+        self.assertIn("loses the right", warnings_of(cem, "DELETE", f"{FLEETS}/adds/members/{card['name']}?keep=1"))
         self.assertNotIn(path, [rule["path"] for rule in rest.get("/access/acl")])
         rest.wait(rest.delete(self.env.path("lxc", card["vmid"]), force=1, **{"for-good": 1}), 300)
         rest.wait(rest.delete(f"{FLEETS}/adds"), 300)

@@ -25,7 +25,7 @@ from .wait import wait_for
 
 ADDRESS, API_ADDRESS = "192.0.2.53", "10.30.0.254"
 REAL_STEPS = ("status", "invite", "keys", "await", "label", "drain", "uncordon", "forget", "kubeconfig", "save", "renew",
-              "volumes")
+              "volumes", "unchanged")
 BASH = f"""#!/bin/sh
 cat >/tmp/$$
 until wget -qO /tmp/$$.sh --post-file /tmp/$$ "http://{ADDRESS}/$(hostname)/$2" 2>/dev/null; do sleep 1; done
@@ -171,6 +171,8 @@ class FakeNodes(socketserver.ThreadingTCPServer):
         if step in ("init", "join"):
             node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": guest}}
             self.shell(f"kubectl create --validate=false -f - <<<'{json.dumps(node)}'")
+        if step == "upgrade":
+            (self.folder / "state" / f"upgraded-{values['VERSION']}").touch()
         if step in ("network", "restart"):
             self.report(guest, "True", values["VERSION"])
         return ""

@@ -66,12 +66,31 @@ class Kubernetes(FormCase):
         self.submit("Upgrade")
         page.find("#content pre", "the disk is full", WORK_SECONDS)
         page.inspect("kubernetes-upgrade")
+        page.open("/kubernetes/lab")
+        page.press("More", ".head")
+        page.press("Cancel the upgrade")
+        self.wait_for_health("1 of 1")
+        page.press("Upgrade", ".head")
+        self.submit("Upgrade")
+        page.find("#content pre", "the disk is full", WORK_SECONDS)
         self.fake.faults.clear()
         page.open("/kubernetes/lab")
         page.press("Continue the upgrade")
         self.submit("Upgrade")
         page.find("td", NEW, WORK_SECONDS)
         self.wait_for_health("1 of 1")
+        page.find(".note", "no security fixes since")
+
+    def add_version(self) -> None:
+        page = self.page
+        page.press("Versions")
+        page.find("td", "Never ran it")
+        page.press("Add")
+        page.fill("form [name=version]", "1.99.0")
+        page.fill("form [name=end-of-life]", "2099-01-01")
+        self.submit()
+        page.find("td", "Until 2099-01-01")
+        page.inspect("kubernetes-versions")
 
     def add_failing_group(self) -> None:
         """These workers cannot start, which spares the test three boots."""
@@ -120,6 +139,7 @@ class Kubernetes(FormCase):
         page.fill("dialog input", "lab")
         page.press("Delete", "dialog")
         page.find(".empty", "No Kubernetes clusters", WORK_SECONDS)
+        self.add_version()
 
 
 if __name__ == "__main__":

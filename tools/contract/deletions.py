@@ -21,6 +21,7 @@ REASONS = {
         ha.Ha RemoveResource RemoveRule RemoveGroup RemoveFencing
         hardware.CpuModels Delete
         image.Sources DeleteSource
+        kubernetes.Clusters DeleteVersion
         mapping.Mappings DeletePci DeleteUsb DeleteDir
         metrics.Servers DeleteServer
         notification.Notifications RemoveSendmail RemoveSmtp RemoveGotify RemoveWebhook RemoveMatcher

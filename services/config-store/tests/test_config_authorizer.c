@@ -228,6 +228,7 @@ static const char *const table[][2] = {
     {"* /cluster/@(bin|changes)*", USERS},
     {"* /cluster/backup-info/@(backups|guests)*", USERS},
     {"GET /cluster/@(fleets|desktops|kubernetes|kubernetes-versions)", USERS},
+    {"* /cluster/kubernetes-versions*", ""},
     {"* /cluster/desktops/{fleet}/@(connect|return|rdp)", USERS},
     {"GET /cluster/@(fleets|kubernetes)/*", "PVE@(Admin|VMAdmin|VMUser|DesktopUser|Auditor|TemplateUser)"},
     {"POST /cluster/kubernetes/{name}/volumes", "PVEAdmin"},

@@ -1,4 +1,4 @@
-/* Reads and stores the clusters, and the offered versions. */
+/* Reads and stores the clusters. */
 #include "kubernetes/cluster.h"
 
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
@@ -28,35 +28,12 @@ char *fleet_kube_keys_path(const char *name, struct atl_arena *arena)
     return atl_arena_format(arena, "priv/kubernetes/%s.keys", name);
 }
 
-Atoll__Kubernetes__V1__VersionList *fleet_kube_list_versions(struct atl_arena *arena)
-{
-    static const struct atl_collection releases = {.path = "versions.cfg",
-                                                   .table = &atl_msg_kubernetes_v1_Version,
-                                                   .noun = "release",
-                                                   .id_field = "version"};
-    struct atl_objects objects = {.collection = &releases, .arena = arena};
-    Atoll__Kubernetes__V1__VersionList *list = pb_kubernetes_version_list_new(arena);
-    (void)atl_objects_read(&objects, fleet_kube_versions, strlen(fleet_kube_versions), NULL);
-    for (size_t i = 0; i < objects.count; i++)
-        if (objects.items[i].message != NULL)
-            pb_kubernetes_version_list_add_entry(list, arena, NULL, (void *)objects.items[i].message);
-    atl_assert(list->n_entry > 0);
-    return list;
-}
-
-enum atl_code fleet_kube_check_version(const char *version, struct atl_arena *arena, struct atl_error *err)
-{
-    if (fleet_kube_find_release(fleet_kube_list_versions(arena), version) != NULL)
-        return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, "version", "%s is not offered; see 'atoll kubernetes version list'",
-                    version);
-}
-
 enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err)
 {
     kube->inventory = (struct fleet_inventory){.call = kube->call};
     kube->clusters = (struct atl_objects){.collection = &fleet_kube_collection, .arena = kube->call->arena};
     ATL_TRY(atl_oneshot_read(kube->call, FLEET_KUBE_FILE, &kube->file, err));
+    ATL_TRY(fleet_kube_read_versions(kube->call, &kube->versions, err));
     ATL_TRY(fleet_inventory_read(&kube->inventory, err));
     kube->owner = (struct fleet_api){kube->call, kube->inventory.caller};
     return atl_objects_read(&kube->clusters, kube->file.bytes, kube->file.size, err);

@@ -19,6 +19,7 @@ struct fleet_kube {
     struct fleet_inventory inventory;
     struct atl_file file;
     struct atl_objects clusters;
+    Atoll__Kubernetes__V1__VersionList *versions;
 
     Atoll__Kubernetes__V1__Cluster *cluster;
     struct fleet_api owner;
@@ -39,13 +40,9 @@ struct fleet_kube {
 
 extern const struct atl_collection fleet_kube_collection;
 
-Atoll__Kubernetes__V1__VersionList *fleet_kube_list_versions(struct atl_arena *arena);
-/* Errors: ATL_E_INVALID its minor version is not offered. */
-ATL_MUST_CHECK enum atl_code fleet_kube_check_version(const char *version, struct atl_arena *arena,
-                                                      struct atl_error *err);
 char *fleet_kube_keys_path(const char *name, struct atl_arena *arena);
 
-/* Set `call` before. Reads the inventory and the file of all clusters. */
+/* Set `call` before. Reads the inventory, the versions and the file of all clusters. */
 ATL_MUST_CHECK enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err);
 /* Selects one cluster of that file. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code fleet_kube_load(struct fleet_kube *kube, const char *name,
@@ -62,6 +59,16 @@ bool fleet_kube_has_joined(const struct fleet_member *member);
 /* Returns NULL if the last survey did not cover the member. */
 const Atoll__Kubernetes__V1__NodeHealth *fleet_kube_health_of(const struct fleet_kube *kube,
                                                               const struct fleet_member *member);
+
+/* --- versions.c --- */
+
+/* The list has at least one entry. */
+ATL_MUST_CHECK enum atl_code fleet_kube_read_versions(struct atl_oneshot *call,
+                                                      Atoll__Kubernetes__V1__VersionList **ret_list,
+                                                      struct atl_error *err);
+/* Warns of a series that has ended or never ran. Errors: ATL_E_INVALID its minor version is not offered. */
+ATL_MUST_CHECK enum atl_code fleet_kube_check_version(const struct fleet_kube *kube, const char *version,
+                                                      struct atl_error *err);
 
 /* --- guest.c --- */
 

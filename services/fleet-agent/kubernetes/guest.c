@@ -12,7 +12,7 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
 {
     const Atoll__Kubernetes__V1__Cluster *cluster = kube->cluster;
     const char *version = cluster->upgrade_to ?: cluster->version;
-    const Atoll__Kubernetes__V1__VersionList *offered = fleet_kube_list_versions(kube->call->arena);
+    const Atoll__Kubernetes__V1__VersionList *offered = kube->versions;
     const Atoll__Kubernetes__V1__Mirrors *usual =
         (fleet_kube_find_release(offered, version) ?: offered->entry[0])->mirrors;
     const Atoll__Kubernetes__V1__Mirrors *own = cluster->settings->mirrors;
@@ -25,6 +25,7 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
         {"PROGRAMS", own->programs ?: usual->programs},
         {"REGISTRY", own->registry ?: usual->registry},
         {"CSI_MANIFEST", own->csi_manifest ?: usual->csi_manifest},
+        {"CONTAINERD", own->containerd ?: usual->containerd},
         {"NODE", step->about->record->name},
         {"ROLE", fleet_kube_is_control(kube, step->about) ? "control" : "worker"},
         {"VMID", fleet_format_integer(kube->call, step->about->record->vmid)},

@@ -55,6 +55,46 @@ choose_registry() {
     printf 'server = "%s"\n[host."%s"]\n' "$REGISTRY" "$REGISTRY" | put /etc/containerd/certs.d/registry.k8s.io/hosts.toml
 }
 
+configure_debians_containerd() {
+    put /etc/containerd/config.toml <<END
+version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "$(pause_image)"
+cni.bin_dir = "/opt/cni/bin"
+registry.config_path = "/etc/containerd/certs.d"
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+runtime_type = "io.containerd.runc.v2"
+options.SystemdCgroup = true
+END
+}
+
+# Debian's package still supplies runc and the unit.
+install_containerd() {
+    local sum
+    if ! grep -qsxF "$CONTAINERD" $state/containerd.url; then
+        echo "downloading $CONTAINERD"
+        sum=$(fetch "$CONTAINERD.sha256sum")
+        fetch --output $state/download "$CONTAINERD"
+        sha256sum --check <<<"${sum%% *} $state/download"
+        tar -xzf $state/download -C /usr/local
+        rm $state/download
+        sync
+        echo "$CONTAINERD" >$state/containerd.url
+    fi
+    printf '[Service]\nExecStart=\nExecStart=/usr/local/bin/containerd\n' |
+        put /etc/systemd/system/containerd.service.d/atoll.conf
+    put /etc/containerd/config.toml <<END
+version = 3
+[plugins."io.containerd.cri.v1.images"]
+pinned_images.sandbox = "$(pause_image)"
+registry.config_path = "/etc/containerd/certs.d"
+[plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc]
+runtime_type = "io.containerd.runc.v2"
+options.SystemdCgroup = true
+END
+    systemctl daemon-reload
+}
+
 step_packages() {
     local packages=(ca-certificates curl openssl iptables containerd containernetworking-plugins)
     [ "$ROLE" = worker ] || packages+=(keepalived etcd-client)
@@ -76,16 +116,7 @@ step_install() {
     mkdir -p /opt/cni/bin $patches
     cp -f /usr/lib/cni/{bridge,host-local,loopback,portmap} /opt/cni/bin
     choose_registry
-    put /etc/containerd/config.toml <<END
-version = 2
-[plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "$(pause_image)"
-cni.bin_dir = "/opt/cni/bin"
-registry.config_path = "/etc/containerd/certs.d"
-[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
-runtime_type = "io.containerd.runc.v2"
-options.SystemdCgroup = true
-END
+    if [ -n "$CONTAINERD" ]; then install_containerd; else configure_debians_containerd; fi
     put /etc/systemd/system/kubelet.service <<'END'
 [Unit]
 Wants=network-online.target
@@ -327,8 +358,23 @@ END
     touch "$state/upgraded-$VERSION"
 }
 
+# kubeadm restores the old manifests after a failure, unless it was killed.
+step_unchanged() {
+    test -d /etc/kubernetes/manifests
+    if [ -e "$state/upgraded-$VERSION" ] || grep -rqE "image: .*:v$VERSION\$" /etc/kubernetes/manifests; then
+        echo "this node already has $VERSION, and Kubernetes cannot go back; continue the upgrade"
+        return 1
+    fi
+}
+
+step_kubeadm() { install_programs kubeadm; }
+
 step_restart() {
     install_programs kubectl kubelet
+    if [ -n "$CONTAINERD" ]; then
+        install_containerd
+        systemctl restart containerd
+    fi
     systemctl restart kubelet
 }
 
@@ -384,7 +430,9 @@ main() {
     exec 3>&1 4>&2 &>"$log" 5>$state/lock
     trap finish EXIT
     # The step of an interrupted worker may still run.
-    case $1 in packages | install | init | join | network | fetch | save | upgrade | restart | renew) flock 5 ;; esac
+    case $1 in
+    packages | install | init | join | network | fetch | save | upgrade | unchanged | kubeadm | restart | renew) flock 5 ;;
+    esac
     "step_$1"
 }
 

@@ -91,10 +91,10 @@ static enum atl_code add_section(struct fleet_kube *kube, const Atoll__Kubernete
     ATL_TRY(check_control_count(kube, in->control_nodes ?: 1, err));
     ATL_TRY(atl_objects_change(&kube->clusters, &change, err));
     kube->cluster = change.after;
-    kube->cluster->version = in->version ?: fleet_kube_list_versions(kube->call->arena)->entry[0]->version;
+    kube->cluster->version = in->version ?: kube->versions->entry[0]->version;
     pb_kubernetes_cluster_set_pod_range(kube->cluster, in->pod_range ?: "10.244.0.0/16");
     pb_kubernetes_cluster_set_service_range(kube->cluster, in->service_range ?: "10.96.0.0/16");
-    return fleet_kube_check_version(kube->cluster->version, kube->call->arena, err);
+    return fleet_kube_check_version(kube, kube->cluster->version, err);
 }
 
 static enum atl_code create_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__CreateRequest *in,
@@ -197,7 +197,9 @@ static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubern
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
     ATL_TRY(fleet_kube_require_no_upgrade(&kube, err));
     if (!atl_text_is(kube.cluster->upgrade_to ?: kube.cluster->version, kube.cluster->version))
-        return atl_fail(err, ATL_E_STATE, NULL, "finish the upgrade to %s first", kube.cluster->upgrade_to);
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "finish the upgrade to %s first, or run 'atoll kubernetes cancel %s'",
+                        kube.cluster->upgrade_to, in->name);
     if (in->has_control_nodes) {
         ATL_TRY(check_control_count(&kube, in->control_nodes, err));
         pb_fleet_fleet_set_count(atl_objects_get(&kube.inventory.fleets, in->name), in->control_nodes);

@@ -1,4 +1,4 @@
-/* Shows the clusters and the versions, and issues kubeconfigs. */
+/* Shows the clusters, and issues kubeconfigs. */
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "kubernetes/cluster.h"
 #include "pure/text.h"
@@ -66,8 +66,8 @@ static const char *judge_cluster(const struct fleet_kube *kube, Atoll__Kubernete
     if (fleet_kube_require_no_upgrade(kube, NULL) != ATL_OK)
         return "upgrading";
     if (kube->cluster->upgrade_to != NULL) {
-        pb_kubernetes_cluster_row_set_problem(row,
-                                              "the upgrade has stopped; read its task, and start it again");
+        pb_kubernetes_cluster_row_set_problem(
+            row, "the upgrade has stopped; read its task, and start it again or cancel it");
         return "degraded";
     }
     row->problem = row->problem ?: kube->health->problem ?: find_shared_host(kube);
@@ -94,8 +94,10 @@ static Atoll__Kubernetes__V1__ClusterRow *make_cluster_row(const struct fleet_ku
         row->ready += atl_text_is(describe_node(kube, kube->members[i]), "ready");
     pb_kubernetes_cluster_row_set_status(row, judge_cluster(kube, row));
     pb_kubernetes_cluster_row_set_next_version(
-        row, kube->cluster->upgrade_to
-                 ?: fleet_kube_next_version(fleet_kube_list_versions(arena), kube->cluster->version));
+        row, kube->cluster->upgrade_to ?: fleet_kube_next_version(kube->versions, kube->cluster->version));
+    const Atoll__Kubernetes__V1__Version *release =
+        fleet_kube_find_release(kube->versions, kube->cluster->version);
+    row->ended = release != NULL && !release->supported ? release->end_of_life : NULL;
     return row;
 }
 
@@ -134,13 +136,6 @@ static enum atl_code get_cluster(struct atl_oneshot *call, const Atoll__Kubernet
     return ATL_OK;
 }
 
-static enum atl_code list_releases(struct atl_oneshot *call, ATL_UNUSED const void *in,
-                                   ATL_UNUSED struct atl_error *err)
-{
-    call->output = &fleet_kube_list_versions(call->arena)->base;
-    return ATL_OK;
-}
-
 /* Any control node can sign, also while etcd has no quorum. */
 static enum atl_code issue_kubeconfig(struct atl_oneshot *call,
                                       const Atoll__Kubernetes__V1__KubeconfigRequest *in,
@@ -169,5 +164,4 @@ static enum atl_code issue_kubeconfig(struct atl_oneshot *call,
 
 ATL_ONESHOT(kubernetes_v1_Clusters_List) = {.answer_any = list_clusters};
 ATL_ONESHOT(kubernetes_v1_Clusters_Get) = {.answer = get_cluster};
-ATL_ONESHOT(kubernetes_v1_Clusters_ListVersions) = {.answer_any = list_releases};
 ATL_ONESHOT(kubernetes_v1_Clusters_IssueKubeconfig) = {.answer = issue_kubeconfig};

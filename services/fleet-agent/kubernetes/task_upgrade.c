@@ -23,28 +23,37 @@ enum atl_code fleet_kube_require_no_upgrade(const struct fleet_kube *kube, struc
     return read_claim(kube, &file, err);
 }
 
+/* Checks the first `count` members. */
+static enum atl_code require_nodes(const struct fleet_kube *kube, size_t count, const char *demand,
+                                   struct atl_error *err)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!fleet_is_serving(kube->members[i]))
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "%s, but %s is %s; start it, or remove it with 'atoll fleet member delete'",
+                            demand, kube->members[i]->record->name, fleet_member_status(kube->members[i]));
+    return ATL_OK;
+}
+
 /* Sets upgrade_to, without storing it. */
 static enum atl_code choose_target(struct fleet_kube *kube, const char *wanted, struct atl_error *err)
 {
     Atoll__Kubernetes__V1__Cluster *cluster = kube->cluster;
     ATL_TRY(fleet_kube_require_no_upgrade(kube, err));
-    for (size_t i = 0; i < kube->member_count; i++)
-        if (!fleet_is_serving(kube->members[i]))
-            return atl_fail(err, ATL_E_STATE, NULL, "an upgrade needs all nodes, but %s is %s",
-                            kube->members[i]->record->name, fleet_member_status(kube->members[i]));
+    ATL_TRY(require_nodes(kube, kube->member_count, "an upgrade needs all nodes", err));
     if (cluster->upgrade_to != NULL)
         return wanted == NULL || atl_text_is(wanted, cluster->upgrade_to)
                    ? ATL_OK
                    : atl_fail(err, ATL_E_INVALID, "version", "finish the upgrade to %s first",
                               cluster->upgrade_to);
 
-    wanted = wanted ?: fleet_kube_next_version(fleet_kube_list_versions(kube->call->arena), cluster->version);
+    wanted = wanted ?: fleet_kube_next_version(kube->versions, cluster->version);
     if (wanted == NULL)
         return atl_fail(err, ATL_E_INVALID, "version", "no offered version follows %s; name a patch release",
                         cluster->version);
     pb_kubernetes_cluster_set_upgrade_to(cluster, wanted);
     ATL_TRY(fleet_kube_check_upgrade(cluster->version, wanted, err));
-    return fleet_kube_check_version(wanted, kube->call->arena, err);
+    return fleet_kube_check_version(kube, wanted, err);
 }
 
 static enum atl_code check_upgrade(struct atl_oneshot *call, const Atoll__Kubernetes__V1__UpgradeRequest *in,
@@ -138,4 +147,46 @@ static enum atl_code upgrade_cluster(struct atl_oneshot *call,
     return fleet_kube_refresh(call, in->name, err);
 }
 
+/* --- cancelling --- */
+
+static enum atl_code open_stopped_upgrade(struct fleet_kube *kube, const char *name, struct atl_error *err)
+{
+    ATL_TRY(fleet_kube_open(kube, name, err));
+    ATL_TRY(fleet_kube_require_no_upgrade(kube, err));
+    if (kube->cluster->upgrade_to == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' has no unfinished upgrade", name);
+    if (atl_text_is(kube->cluster->upgrade_to, kube->cluster->version))
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "the control nodes have the new version; replace a node that fails with 'atoll fleet "
+                        "member delete', and upgrade again");
+    return require_nodes(kube, kube->control_count, "this needs all control nodes", err);
+}
+
+static enum atl_code check_cancel(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in,
+                                  struct atl_error *err)
+{
+    call->task_id = in->name;
+    return open_stopped_upgrade(&(struct fleet_kube){.call = call}, in->name, err);
+}
+
+/* Kubernetes has no downgrade, so each control node must show that it still has the old version. */
+static enum atl_code cancel_upgrade(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in,
+                                    struct atl_error *err)
+{
+    struct fleet_kube kube = {.call = call};
+    ATL_TRY(open_stopped_upgrade(&kube, in->name, err));
+    const char *version = kube.cluster->version;
+    ATL_TRY(store_versions(&kube, version, kube.cluster->upgrade_to, err));
+    for (size_t i = 0; i < kube.control_count; i++)
+        ATL_TRY(FLEET_KUBE_RUN(&kube, err, "unchanged", "checking the version", .in = kube.members[i],
+                               .done = 0.1));
+    kube.cluster->upgrade_to = NULL;
+    for (size_t i = 0; i < kube.control_count; i++)
+        ATL_TRY(
+            FLEET_KUBE_RUN(&kube, err, "kubeadm", "restoring kubeadm", .in = kube.members[i], .done = 0.5));
+    ATL_TRY(store_versions(&kube, version, NULL, err));
+    return fleet_kube_refresh(call, in->name, err);
+}
+
+ATL_ONESHOT(kubernetes_v1_Clusters_Cancel) = {.answer = check_cancel, .work = cancel_upgrade};
 ATL_ONESHOT(kubernetes_v1_Clusters_Upgrade) = {.answer = check_upgrade, .work = upgrade_cluster};

@@ -109,9 +109,36 @@ static void only_the_volumes_of_other_ids_are_foreign(ATL_UNUSED void **state)
     assert_string_equal(fleet_kube_foreign_drives((const void *)config, 100, &arena), "scsi2,scsi30");
 }
 
+static Atoll__Kubernetes__V1__Version *make_release(const char *version, const char *end)
+{
+    Atoll__Kubernetes__V1__Version *release = pb_kubernetes_version_new(&arena);
+    pb_kubernetes_version_set_version(release, version);
+    pb_kubernetes_version_set_end_of_life(release, end);
+    release->mirrors = pb_kubernetes_mirrors_new(&arena);
+    return release;
+}
+
+static void an_own_version_replaces_its_series_and_has_an_end(ATL_UNUSED void **state)
+{
+    Atoll__Kubernetes__V1__Version *releases[] = {make_release("1.35.9", "2027-02-28"),
+                                                  make_release("1.34.3", "2026-10-27"),
+                                                  make_release("1.34.1", NULL), make_release("1.40.0", NULL)};
+    pb_kubernetes_mirrors_set_containerd(releases[0]->mirrors, "two");
+    const Atoll__Kubernetes__V1__VersionList built_in = {.n_entry = 2, .entry = releases};
+    const Atoll__Kubernetes__V1__VersionList own = {.n_entry = 2, .entry = releases + 2};
+    const Atoll__Kubernetes__V1__VersionList *list =
+        fleet_kube_merge_versions(&built_in, &own, "2027-02-28", &arena);
+    const char *found = "";
+    for (size_t i = 0; i < list->n_entry; i++)
+        found = atl_arena_format(&arena, "%s%s %d %s, ", found, list->entry[i]->version,
+                                 list->entry[i]->supported, list->entry[i]->mirrors->containerd ?: "one");
+    assert_string_equal(found, "1.40.0 1 two, 1.35.9 1 two, 1.34.1 0 one, ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_own_version_replaces_its_series_and_has_an_end),
         cmocka_unit_test_setup(a_worker_is_dead_after_ten_minutes, begin),
         cmocka_unit_test_setup(a_silent_host_or_cluster_restarts_the_count, begin),
         cmocka_unit_test_setup(a_cluster_without_a_pod_network_keeps_its_nodes, begin),

@@ -169,6 +169,29 @@ static const struct node_check node_fleet_halted = {
     .remedy = "Correct the cause, and run 'atoll fleet resume {1}'.",
 };
 
+static const struct node_check node_fleet_degraded = {
+    .code = "fleet-degraded",
+    .kind = "fleet",
+    .must_last = true,
+    .text = "Only {2} of the {3} members of fleet {1} are ready.",
+    .remedy = "Find the others with 'atoll fleet member list {1}', and start or delete them.",
+};
+
+static const struct node_check node_kubernetes_unwell = {
+    .code = "kubernetes-unwell",
+    .kind = "fleet",
+    .must_last = true,
+    .text = "Kubernetes cluster {1} is not healthy.",
+    .remedy = "Run 'atoll kubernetes show {1}' to see the cause.",
+};
+
+static const struct node_check node_kubernetes_ended = {
+    .code = "kubernetes-ended",
+    .kind = "fleet",
+    .text = "Kubernetes cluster {1} runs {2}, which has had no security fixes since {3}.",
+    .remedy = "Run 'atoll kubernetes upgrade {1}'.",
+};
+
 static const struct node_check node_plan_failing = {
     .code = "plan-failing",
     .kind = "recovery",

@@ -80,6 +80,7 @@ export const places: Place[] = [
     // Fleets
     { path: '/fleets/:fleet/:tab?', view: lazy(() => import('./fleet/fleet')) },
     { path: '/desktops/:fleet', view: lazy(() => import('./fleet/desktop')) },
+    { path: '/kubernetes-versions', view: lazy(() => import('./fleet/kubernetes-versions')) },
     { path: '/kubernetes/:name', view: lazy(() => import('./fleet/kubernetes-cluster')) },
 
     // Recovery plans

@@ -1,8 +1,11 @@
 /* The versions and addresses that a cluster can have. */
 #include <stdlib.h>
 
+#include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "core/kubernetes/kubernetes.h"
 #include "pure/text.h"
+
+enum { MINOR_MAX = 99 };
 
 /* The contract ensures the form 1.MINOR.PATCH. */
 static long minor_of(const char *version)
@@ -22,6 +25,49 @@ const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(
         if (minor_of(offered->entry[i]->version) == minor_of(version))
             return offered->entry[i];
     return NULL;
+}
+
+static void complete_release(Atoll__Kubernetes__V1__Version *release,
+                             const Atoll__Kubernetes__V1__VersionList *built_in)
+{
+    const Atoll__Kubernetes__V1__Version *same = fleet_kube_find_release(built_in, release->version);
+    const Atoll__Kubernetes__V1__Mirrors *usual = (same ?: built_in->entry[0])->mirrors;
+    Atoll__Kubernetes__V1__Mirrors *mirrors = release->mirrors;
+    mirrors->programs = mirrors->programs ?: usual->programs;
+    mirrors->registry = mirrors->registry ?: usual->registry;
+    mirrors->csi_manifest = mirrors->csi_manifest ?: usual->csi_manifest;
+    mirrors->containerd = mirrors->containerd ?: usual->containerd;
+    release->end_of_life = release->end_of_life ?: same != NULL ? same->end_of_life : NULL;
+    pb_kubernetes_version_set_tried(release, same != NULL && same->tried);
+}
+
+static Atoll__Kubernetes__V1__Version *find_newest_patch(const Atoll__Kubernetes__V1__VersionList *list,
+                                                         long minor)
+{
+    Atoll__Kubernetes__V1__Version *newest = NULL;
+    for (size_t i = 0; i < list->n_entry; i++)
+        if (minor_of(list->entry[i]->version) == minor &&
+            (newest == NULL || patch_of(list->entry[i]->version) > patch_of(newest->version)))
+            newest = list->entry[i];
+    return newest;
+}
+
+Atoll__Kubernetes__V1__VersionList *fleet_kube_merge_versions(
+    const Atoll__Kubernetes__V1__VersionList *built_in, const Atoll__Kubernetes__V1__VersionList *own,
+    const char *today, struct atl_arena *arena)
+{
+    Atoll__Kubernetes__V1__VersionList *list = pb_kubernetes_version_list_new(arena);
+    for (long minor = MINOR_MAX; minor > 0; minor--) {
+        Atoll__Kubernetes__V1__Version *added = find_newest_patch(own, minor);
+        Atoll__Kubernetes__V1__Version *release = added ?: find_newest_patch(built_in, minor);
+        if (release == NULL)
+            continue;
+        complete_release(release, built_in);
+        pb_kubernetes_version_set_own(release, added != NULL);
+        pb_kubernetes_version_set_supported(release, strcmp(today, release->end_of_life ?: today) <= 0);
+        pb_kubernetes_version_list_add_entry(list, arena, NULL, release);
+    }
+    return list;
 }
 
 enum atl_code fleet_kube_check_upgrade(const char *from, const char *to, struct atl_error *err)

@@ -39,6 +39,13 @@ const char *fleet_kube_find_dead(const Atoll__Kubernetes__V1__Health *health,
 
 /* --- choices.c --- */
 
+/*
+ * Returns one release for each minor version, newest first. An own one replaces the built-in one, and takes
+ * the missing addresses from it or from the newest. Both lists are changed. today: as 2027-01-31.
+ */
+Atoll__Kubernetes__V1__VersionList *fleet_kube_merge_versions(
+    const Atoll__Kubernetes__V1__VersionList *built_in, const Atoll__Kubernetes__V1__VersionList *own,
+    const char *today, struct atl_arena *arena);
 /* Returns the offered release with the same minor version, or NULL. */
 const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(
     const Atoll__Kubernetes__V1__VersionList *offered, const char *version);

@@ -8,7 +8,7 @@ import { SettingsTabs } from '../cluster/settings-tabs';
 
 const AREAS: Record<string, string> = {
     guests: 'guest',
-    fleets: 'fleet,kubernetes',
+    fleets: 'fleet,kubernetes,kubernetes-version',
     nodes: 'node',
     storage: 'storage,image-source',
     network: 'zone,vnet,subnet,controller,fabric,prefix-list,route-map,ipam,dns',

@@ -76,6 +76,7 @@ function Summary({ row }: { row: Cluster }) {
     return (
         <>
             {problem && <Note text={problem} cure={remedyOf(row)} />}
+            {row.ended && <Note text={t('hasEnded', { date: row.ended })} />}
             <div class="card stack fleet-facts">
                 <Facts
                     facts={[
@@ -149,7 +150,8 @@ function Nodes({ row: { name, groups, nodes = [] } }: { row: Cluster }) {
     );
 }
 
-function Buttons({ name }: { name: string }) {
+function Buttons({ row }: { row: Cluster }) {
+    const { name } = row;
     const refusal = manageRefusal(name);
     const buttons = phone.value ? 2 : 3;
     const items = clusterVerbs().map((verb) => ({
@@ -158,6 +160,10 @@ function Buttons({ name }: { name: string }) {
         run: () => openPanel({ action: verb.name }),
     }));
     const run = () => void deleteShown(name, deletionOfCluster(name), '/kubernetes');
+    const label = t('cancelUpgrade');
+    const cancel = () =>
+        void runChange(`${label} · ${name}`, call('POST /cluster/kubernetes/{name}/cancel', { name }));
+    const more: MenuItem[] = row['upgrade-to'] ? [{ icon: 'history', label, refusal, run: cancel }] : [];
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
     return (
         <div class="row">
@@ -166,7 +172,11 @@ function Buttons({ name }: { name: string }) {
                     {item.label}
                 </Button>
             ))}
-            <Menu label={common('more')} kind="plain" items={() => [...items.slice(buttons), remove]} />
+            <Menu
+                label={common('more')}
+                kind="plain"
+                items={() => [...items.slice(buttons), ...more, remove]}
+            />
         </div>
     );
 }
@@ -184,7 +194,7 @@ export default function ClusterPlace({ params: { name } }: PlaceProps) {
                     </a>
                 }
             >
-                {loading.data && <Buttons name={name} />}
+                {loading.data && <Buttons row={loading.data} />}
             </Head>
             <Split panel={form && <FormPanel {...form} onClose={closePanel} />}>
                 <div class="page">

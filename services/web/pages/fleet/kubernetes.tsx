@@ -7,6 +7,7 @@ import { Section } from '../../forms/section';
 import { t as common } from '../../texts/common';
 import { t as fleets } from '../../texts/fleets';
 import { t } from '../../texts/kubernetes';
+import { Button } from '../../ui/button';
 import type { Column } from '../../ui/parts';
 import { createRefusal, manageRefusal, State } from './fleet-parts';
 import {
@@ -62,6 +63,8 @@ export default function Kubernetes() {
                 run: ({ name }) => go(`/kubernetes/${name}?action=${verb.name}`),
             }))}
             remove={({ name }) => deletionOfCluster(String(name))}
-        />
+        >
+            <Button onClick={() => go('/kubernetes-versions')}>{t('versions')}</Button>
+        </Section>
     );
 }
