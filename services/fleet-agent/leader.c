@@ -3,6 +3,7 @@
 
 #include "agent.h"
 #include "atoll/cluster/v1/cluster.msg.h"
+#include "atoll/cluster/v1/config.msg.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "pure/leader.h"
 #include "pure/text.h"
@@ -147,6 +148,15 @@ static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
     (void)!ATL_CALL(&owner, fleet_v1_Fleets_Work, &request, NULL, NULL);
 }
 
+/* After a failure the fleet stays blocked, and the next pass tries again. */
+static void move_template(struct atl_oneshot *call, const struct fleet *fleet)
+{
+    Atoll__Cluster__V1__MoveGuestRequest request = pb_cluster_move_guest_request();
+    request.vmid = fleet->stranded_template;
+    pb_cluster_move_guest_request_set_target(&request, fleet->nodes.items[0].name);
+    (void)!ATL_CALL(fleet_root(call), cluster_v1_ClusterConfig_MoveTemplate, &request, NULL, NULL);
+}
+
 static void on_last_file(const char *path, ATL_UNUSED const struct atl_file *file, void *txn)
 {
     atl_txn_delete(txn, path);
@@ -195,6 +205,8 @@ static void lead_fleet(struct pass *pass, struct fleet *fleet)
     }
     if (store_plan(&pass->inventory, fleet) != ATL_OK)
         return;
+    if (fleet->stranded_template != 0 && fleet->nodes.count > 0)
+        move_template(pass->inventory.call, fleet);
 
     for (size_t i = 0; i < fleet->members.count; i++) {
         pass->jobs += fleet->members.items[i]->starts_job;

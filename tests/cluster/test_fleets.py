@@ -369,10 +369,12 @@ class Fleets(unittest.TestCase):
         self.testbed.power_off(1)
         self.await_members("lab", "unknown", "ready")
         self.await_members("db", "ready", "unknown", "unknown")
+        self.atoll("fleet set db --delete nodes")
+        self.atoll("fleet scale db 3")  # the template was on n1
         self.testbed.power_on(1)
-        self.await_members("db", "ready", "ready", "template")
+        self.await_members("db", "ready", "ready", "ready", "template")
         self.await_members("lab", "ready")
-        self.assertEqual({row["vmid"] for row in self.members("db")}, before)
+        self.assertLess(before, {row["vmid"] for row in self.members("db")})
 
 
 if __name__ == "__main__":

@@ -163,6 +163,8 @@ enum atl_code config_handle_take_out(struct config_service *config, struct atl_r
 /* rpc_stranded.c */
 void config_handle_move_guest(struct config_service *config, struct atl_request *request,
                               const Atoll__Cluster__V1__MoveGuestRequest *in);
+void config_handle_move_template(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Cluster__V1__MoveGuestRequest *in);
 void config_handle_forget_guest(struct config_service *config, struct atl_request *request,
                                 const Atoll__Cluster__V1__ForgetGuestRequest *in);
 /* report.c: publishes config-store's tasks in /cluster/tasks of all nodes. */

@@ -43,6 +43,18 @@ static bool move_guest(struct config_edit *edit, const void *input)
     return true;
 }
 
+static bool move_template(struct config_edit *edit, const void *input)
+{
+    Atoll__Cluster__V1__MoveGuestRequest request = *(const Atoll__Cluster__V1__MoveGuestRequest *)input;
+    struct config_stranded guest;
+    struct atl_error error = {0};
+    if (describe_guest(edit, request.vmid, &guest, &error) != ATL_OK ||
+        config_stranded_check_template(&guest, atl_request_arena(edit->request), &error) != ATL_OK)
+        return config_edit_refuse(edit, &error);
+    request.node_is_off = true;
+    return move_guest(edit, &request);
+}
+
 static bool forget_guest(struct config_edit *edit, const void *input)
 {
     const Atoll__Cluster__V1__ForgetGuestRequest *request = input;
@@ -61,6 +73,12 @@ void config_handle_move_guest(struct config_service *config, struct atl_request 
                               const Atoll__Cluster__V1__MoveGuestRequest *in)
 {
     config_edit_run(config, request, move_guest, &in->base);
+}
+
+void config_handle_move_template(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Cluster__V1__MoveGuestRequest *in)
+{
+    config_edit_run(config, request, move_template, &in->base);
 }
 
 void config_handle_forget_guest(struct config_service *config, struct atl_request *request,

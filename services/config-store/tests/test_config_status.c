@@ -3,6 +3,7 @@
  */
 #include "atl_test.h"
 
+#include "core/cluster/stranded.h"
 #include "core/identity/secrets.h"
 #include "core/tree/options.h"
 #include "core/tree/reply_cache.h"
@@ -177,6 +178,25 @@ static const char *node_state(void)
     return rows[0]->row.status;
 }
 
+static void only_an_unlocked_template_leaves_a_lost_node_by_itself(void **state)
+{
+    (void)state;
+    static const char path[] = "nodes/pve1/qemu-server/100.conf";
+    static const char *const files[] = {"template: 1\n", "", "template: 1\nlock: clone\n"};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct config_tree tree;
+    config_tree_init(&tree, 1);
+    assert_int_equal(config_tree_load(&tree, path, "", 0, 1, NULL), ATL_OK);
+    const struct config_stranded guest = {.tree = &tree, .status = status, .vmid = 100};
+    assert_true(push(1, 1, true, 0, 0));
+    for (size_t i = 0; i < 2 * ATL_COUNT(files); i++) {
+        set_guest_file(path, files[i / 2]);
+        config_status_member(status, node, i % 2 == 0);
+        assert_int_equal(config_stranded_check_template(&guest, &arena, NULL), i == 1 ? ATL_OK : ATL_E_STATE);
+    }
+    config_tree_done(&tree);
+}
+
 static void a_lost_node_is_offline_until_it_is_back(void **state)
 {
     (void)state;
@@ -310,6 +330,7 @@ int main(void)
         VIEW(a_guest_that_moves_is_the_other_nodes),
         VIEW(a_gap_is_seen_and_filled_by_a_full_push),
         VIEW(silence_makes_everything_unknown),
+        VIEW(only_an_unlocked_template_leaves_a_lost_node_by_itself),
         VIEW(a_lost_node_is_offline_until_it_is_back),
         VIEW(tasks_are_listed_newest_first_and_bounded),
         cmocka_unit_test(a_line_is_found_in_the_first_section_only),

@@ -104,6 +104,7 @@ struct fleet {
     /* The results of a plan. */
     size_t changes;
     const char *problem;
+    uint32_t stranded_template; /* it is needed, on shared storage, and on a silent node; 0: none */
 };
 
 /* --- settings.c --- */

@@ -93,6 +93,8 @@ static bool place_on_node(struct fleet *fleet, Atoll__Fleet__V1__Record *record,
 static bool place_clone(struct fleet *fleet, Atoll__Fleet__V1__Record *record,
                         const struct fleet_guest *source)
 {
+    if (source->presence == FLEET_UNKNOWN && source->is_template && clones_anywhere(fleet))
+        fleet->stranded_template = source->vmid;
     if (source->presence != FLEET_PRESENT) {
         fleet->problem = atl_arena_format(
             fleet->arena, "template %" PRIu32 " %s", source->vmid,

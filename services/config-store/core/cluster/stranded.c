@@ -118,6 +118,17 @@ enum atl_code config_stranded_move(const struct config_stranded *guest, const ch
     return ATL_OK;
 }
 
+enum atl_code config_stranded_check_template(const struct config_stranded *guest, struct atl_arena *arena,
+                                             struct atl_error *err)
+{
+    const char *path = NULL;
+    const Atoll__Cluster__V1__ResourcesRow *row = find_guest(guest, arena, &path);
+    if (row == NULL || !row->template_ || row->lock != NULL || is_online(guest, row->node))
+        return atl_fail(err, ATL_E_STATE, NULL, "guest %u is no unlocked template of an offline node",
+                        guest->vmid);
+    return ATL_OK;
+}
+
 enum atl_code config_stranded_release(const struct config_stranded *guest, struct atl_arena *arena,
                                       struct atl_error *err)
 {
