@@ -184,6 +184,15 @@ class Kubernetes(unittest.TestCase):
             node["metadata"]["name"]: node["metadata"].get("labels", {}).get("topology.kubernetes.io/zone")
             for node in json.loads(self.fake.shell("kubectl get nodes -o json"))["items"]}, 3)
 
+    def test_7b_an_update_of_their_fleet_replaces_the_workers_in_turn(self) -> None:
+        for fleet, change in (("lab", {}), ("lab-workers", {"bridge": "vmbr0"})):
+            self.assertRaisesRegex(ApiError, "part of the Kubernetes", self.task, f"/cluster/fleets/{fleet}/update", **change)
+        before = set(self.nodes())
+        self.rest.put("/cluster/fleets/lab-workers", **{"ready-after": 0})
+        self.task("/cluster/fleets/lab-workers/update")
+        (old,), (new,) = before - set(self.nodes()), set(self.nodes()) - before
+        self.assertEqual(self.steps("join", "drain", "forget"), [f"join {new}", f"drain {old}", f"forget {old}"])
+
     def test_8_a_deletion_leaves_nothing_and_no_log_has_a_secret(self) -> None:
         self.rest.wait(self.rest.delete(LAB), LIMIT_S)
         self.assertEqual([self.rest.get(ALL), self.rest.get("/cluster/fleets"), self.rest.get("/cluster/resources", type="vm")],

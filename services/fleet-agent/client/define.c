@@ -416,6 +416,17 @@ static enum atl_code commit_definition(struct definition *new, struct atl_error 
     return atl_oneshot_commit(call, &txn, err);
 }
 
+/* The workers of Kubernetes may get another image or size, but the cluster decides all that makes them its
+ * nodes. */
+static bool renews_workers(const Atoll__Fleet__V1__Fleet *before, const Atoll__Fleet__V1__Fleet *after)
+{
+    const Atoll__Fleet__V1__Blueprint *blueprint = after->blueprint;
+    return !atl_text_is(after->part_of, after->fleet) && after->image != NULL && blueprint->guest == NULL &&
+           blueprint->full && !blueprint->has_vlan &&
+           atl_text_is(blueprint->bridge, before->blueprint->bridge ?: "") &&
+           atl_text_is(blueprint->name_pattern, before->blueprint->name_pattern ?: "");
+}
+
 enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change, struct atl_error *err)
 {
     struct fleet_inventory inventory = {.call = call};
@@ -426,7 +437,7 @@ enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change ch
     if (change.type != NULL && strcmp(change.type, new.settings->type) != 0)
         return atl_fail(err, ATL_E_INVALID, "fleet", "fleet '%s' is not of the type %s", change.id,
                         change.type);
-    if (change.table == &atl_msg_fleet_v1_UpdateRequest)
+    if (change.table == &atl_msg_fleet_v1_UpdateRequest && !renews_workers(change.before, new.settings))
         ATL_TRY(fleet_require_unmanaged(new.settings, err));
     return commit_definition(&new, err);
 }

@@ -21,6 +21,7 @@ export interface Verb {
 
 const isPlain = ({ type }: Fleet) => type === 'plain';
 const isPool = ({ type }: Fleet) => type === 'desktop';
+const hasWorkers = (row: Fleet) => row.type === 'kubernetes' && row['part-of'] !== row.fleet;
 const isPaused = ({ status }: Fleet) => status === 'paused';
 
 export const listOf = (row: Fleet) => (isPool(row) ? '/desktop-pools' : '/fleets');
@@ -37,7 +38,14 @@ async function rollBack(row: Fleet): Promise<void> {
     const verb = t('rollBack');
     const calls = [(more: Params) => call('POST /cluster/fleets/{fleet}/rollback', { ...more, fleet })];
     const text = t('aboutRollback', { version: row['previous-version'] ?? 0 });
-    if (await confirm({ title: `${verb} · ${titleOf(row)}`, verb, text, ...previewed({ calls, name: fleet }) }))
+    if (
+        await confirm({
+            title: `${verb} · ${titleOf(row)}`,
+            verb,
+            text,
+            ...previewed({ calls, name: fleet }),
+        })
+    )
         send(row, 'rollback', verb);
 }
 
@@ -49,7 +57,7 @@ export function fleetVerbs(): Verb[] {
     // prettier-ignore
     return [
         { name: 'scale', icon: 'expand', label: t('scale'), applies: isPlain, run: open('scale') },
-        { name: 'update', icon: 'restart', label: t('update'), applies: isPlain, run: open('update') },
+        { name: 'update', icon: 'restart', label: t('update'), applies: (row) => isPlain(row) || hasWorkers(row), run: open('update') },
         { name: 'publish', icon: 'upload', label: t('publish'), applies: isPool, run: (row) => send(row, 'update', t('publish')) },
         { name: 'schedule', icon: 'history', label: t('schedule'), applies: isPool, run: open('schedule') },
         { name: 'edit', icon: 'edit', label: common('edit'), applies: (row) => isPlain(row) || isPool(row), run: open('edit') },

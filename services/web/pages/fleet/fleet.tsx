@@ -108,6 +108,7 @@ function Buttons({ row }: { row: Fleet }) {
         .map(({ icon, label, run }) => ({ icon, label, refusal, run: () => run(row) }));
     const run = () => void deleteShown(row.fleet, deletionOf(row), listOf(row));
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
+    const more = [...items.slice(BUTTONS), ...(row['part-of'] ? [] : [remove])];
     return (
         <div class="row">
             {items.slice(0, BUTTONS).map((item) => (
@@ -115,9 +116,7 @@ function Buttons({ row }: { row: Fleet }) {
                     {item.label}
                 </Button>
             ))}
-            {!row['part-of'] && (
-                <Menu label={common('more')} kind="plain" items={() => [...items.slice(BUTTONS), remove]} />
-            )}
+            {more.length > 0 && <Menu label={common('more')} kind="plain" items={() => more} />}
         </div>
     );
 }
