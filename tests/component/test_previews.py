@@ -215,7 +215,7 @@ class Generated(PreviewCase):
         if upid := self.rest.call(verb, path, {**params, "preview": 0}):
             finish_task(self.rest, upid)
         elif method == "deletemember":
-            wait_for_api("the removal", 60, lambda: params["member"] not in str(self.rest.get("/cluster/fleets/web/members")))
+            wait_for_api("the removal", 60, lambda: os.path.basename(path) not in str(self.rest.get(os.path.dirname(path))))
         items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
         of_members = {("volume", volid) for item in items if item["code"] == "member" for kind, volid, *_ in before[0]
                       if kind == "volume" and volid.split("/")[-2].split(":")[-1] == str(item["vmid"])}
