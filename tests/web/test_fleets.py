@@ -91,6 +91,7 @@ class Fleets(FormCase):
         page.inspect("fleet-form")
         self.submit("Create")
         page.find(".facts", "2 of 2", WORK_SECONDS)
+        self.rest.put("/cluster/fleets/web", **{"ready-after": 3})
         page.press("Show log: web-1")
         page.find(".task-log")
         page.driver.back()
@@ -102,7 +103,6 @@ class Fleets(FormCase):
         page.inspect("fleet-members-in-the-list")
         page.click(".title a.mark", "web")
 
-        self.rest.put("/cluster/fleets/web", **{"ready-after": 3})
         page.press("Update", ".head")
         page.fill("form [name=memory]", "96")
         page.inspect("fleet-update")

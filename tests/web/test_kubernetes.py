@@ -81,14 +81,15 @@ class Kubernetes(FormCase):
         self.wait_for_health("1 of 1")
         page.find(".note", "no security fixes since")
 
-    def add_version(self) -> None:
+    def test_an_administrator_adds_a_version(self) -> None:
         page = self.page
+        page.open("/kubernetes")
         page.press("Versions")
         page.find("td", "Never ran it")
         page.press("Add")
         page.fill("form [name=version]", "1.99.0")
         page.fill("form [name=end-of-life]", "2099-01-01")
-        self.submit()
+        self.submit("Add")
         page.find("td", "Until 2099-01-01")
         page.inspect("kubernetes-versions")
 
@@ -139,7 +140,6 @@ class Kubernetes(FormCase):
         page.fill("dialog input", "lab")
         page.press("Delete", "dialog")
         page.find(".empty", "No Kubernetes clusters", WORK_SECONDS)
-        self.add_version()
 
 
 if __name__ == "__main__":
