@@ -3,7 +3,7 @@ import type { Row } from '../../forms/data';
 import { Section } from '../../forms/section';
 import { t as fleets } from '../../texts/fleets';
 import { t } from '../../texts/kubernetes';
-import type { Column } from '../../ui/parts';
+import { Head, type Column } from '../../ui/parts';
 
 function showSupport({ supported, 'end-of-life': date }: Row): string {
     return date ? t(supported ? 'until' : 'ended', { date: String(date) }) : '';
@@ -18,17 +18,20 @@ export default function KubernetesVersions() {
         { title: t('tests'), cell: ({ tried }) => t(tried ? 'tried' : 'untried') },
     ];
     return (
-        <Section
-            title={t('versions')}
-            api="/cluster/kubernetes-versions"
-            id="version"
-            back={{ href: '/kubernetes', label: 'Kubernetes' }}
-            order={(a, b) => minorOf(b) - minorOf(a)}
-            columns={columns}
-            first={['version', 'end-of-life']}
-            needs={['/', 'Sys.Modify']}
-            refusal={({ own }) => (own ? undefined : t('builtIn'))}
-            edit={() => false}
-        />
+        <>
+            <Head title="Kubernetes" />
+            <Section
+                title={t('versions')}
+                api="/cluster/kubernetes-versions"
+                id="version"
+                back={{ href: '/kubernetes', label: 'Kubernetes' }}
+                order={(a, b) => minorOf(b) - minorOf(a)}
+                columns={columns}
+                first={['version', 'end-of-life']}
+                needs={['/', 'Sys.Modify']}
+                refusal={({ own }) => (own ? undefined : t('builtIn'))}
+                edit={() => false}
+            />
+        </>
     );
 }
