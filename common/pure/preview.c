@@ -101,6 +101,31 @@ static const struct preview_wording item_wordings[] = {
     {"volume-stays", "volume $v stays"},
     {"cloud-init", "the cloud-init drive $v is removed"},
     {"unread-backups", "the backups in $n cannot be read"},
+    {"template", "template $n (guest $g) is deleted after its members"},
+    {"replicas", "the replicas of guest $g are deleted, with $n"},
+    {"replica", "the replica of guest $g on $n is deleted"},
+    {"replica-stays", "the replica of guest $g stays on $n"},
+    {"bin-entry", "entry $n of the bin"},
+    {"bin-entry-stays", "entry $n stays in the bin"},
+    {"user", "user $n is removed, with all permissions, tokens and second factors"},
+    {"group", "group $n is removed, with its permissions"},
+    {"storage", "storage $n leaves the configuration"},
+    {"storage-leaves-node", "storage $n leaves this node"},
+    {"content-stays", "the content of $n stays where it is"},
+    {"disk-unreachable", "guest $g can no longer reach its disk $n ($v)"},
+    {"backup-store", "backup store $n is no longer served"},
+    {"sync-job", "sync job $n is removed"},
+    {"device-content", "$b on $n"},
+    {"device-wiped", "disk $n is wiped"},
+    {"folder", "folder $n with all its files"},
+    {"folder-unmounted", "folder $n is unmounted, and its disk keeps the files"},
+    {"empty-group", "the empty volume group $n is removed"},
+    {"empty-thin-pool", "the empty thin pool $n is removed"},
+    {"pool", "pool $n with all its data"},
+    {"file-system", "file system $n with all its files"},
+    {"osd", "$n is removed"},
+    {"osd-data", "the data on $n, of which Ceph may have no other copy"},
+    {"osd-wiped", "the disks of $n are wiped"},
 };
 
 static const struct preview_wording cause_wordings[] = {
@@ -177,6 +202,12 @@ void atl_preview_add(struct atl_preview *preview, enum atl_preview_part part, st
     if (item.until != 0)
         pb_preview_item_set_until(added, item.until);
     ATL_PUSH(arena, &preview->parts[part], added);
+}
+
+void atl_preview_add_named(struct atl_preview *preview, enum atl_preview_part part, const char *code,
+                           const char *name)
+{
+    atl_preview_add(preview, part, (struct atl_preview_item){.code = code, .name = name});
 }
 
 void atl_preview_add_removed(struct atl_preview *preview, struct atl_preview_item item)

@@ -56,6 +56,9 @@ struct atl_preview_item {
 
 /* Copies the item, and writes its text. */
 void atl_preview_add(struct atl_preview *preview, enum atl_preview_part part, struct atl_preview_item item);
+/* Adds an item that has only a name. */
+void atl_preview_add_named(struct atl_preview *preview, enum atl_preview_part part, const char *code,
+                           const char *name);
 /* Adds a thing that the call removes. It is recoverable if it has a source, and otherwise lost. */
 void atl_preview_add_removed(struct atl_preview *preview, struct atl_preview_item item);
 Atoll__Preview__V1__Preview *atl_preview_answer(const struct atl_preview *preview);

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "atoll/store/v1/store.msg.h"
+#include "pure/preview.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 
@@ -125,6 +127,8 @@ static void try_edit(void *user)
         code = atl_fail(&err, ATL_E_UNAVAILABLE, NULL, "the configuration is not known yet, try again");
     else
         code = op->edit.make(request, op->edit.input, &txn, op->edit.user, errors, &err);
+    if (atl_rpc_is_preview(atl_request_rpc(request)))
+        pb_store_txn_request_set_dry_run(&txn.request, true);
     if (code != ATL_OK) {
         finish_edit(op, &err, errors->count > 0 ? errors : NULL);
     } else if (txn.request.n_operation == 0) {

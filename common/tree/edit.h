@@ -2,7 +2,7 @@
  * Edit-and-retry for requests that change the tree. An edit builds a transaction from the tree cache and
  * sends it. After a conflict it starts again 50 ms later, up to 20 attempts and within the request's
  * deadline. The reply is delayed until the cache contains the change, so that the caller's next request sees
- * it.
+ * it. For the request of a preview, config-store only checks the transaction.
  *
  * Call all functions from the loop's thread.
  */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/preview/v1/preview.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "atoll/task/v1/common.msg.h"
@@ -12,6 +13,7 @@
 #include "pure/storage_types.h"
 #include "pure/text.h"
 #include "storage.h"
+#include "task/preview.h"
 #include "tool/features.h"
 #include "tree/collection.h"
 #include "worker/worker.h"
@@ -423,6 +425,26 @@ static enum atl_code remove_storage(struct storage_job *job, const struct storag
     return storage_config_remove(&job->config, request->storage, change);
 }
 
+static ProtobufCMessage *preview_storage_removal(struct storage_job *job,
+                                                 const struct storage_definition *storage)
+{
+    struct atl_preview preview = {.arena = &job->arena};
+    struct storage_uses uses = {.arena = &job->arena, .config = &job->config};
+    storage_read_uses(job->agent, storage->id, &uses);
+    for (size_t i = 0; i < uses.count; i++) {
+        const struct storage_use *use = &uses.items[i];
+        if (use->storage == storage && !use->in_section)
+            atl_preview_add(&preview, ATL_PREVIEW_CHANGES,
+                            (struct atl_preview_item){.code = "disk-unreachable",
+                                                      .vmid = use->guest->vmid,
+                                                      .name = use->key,
+                                                      .volid = use->volid});
+    }
+    atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "storage", storage->id);
+    atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "content-stays", storage->id);
+    return &atl_preview_answer(&preview)->base;
+}
+
 void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request,
                         const Atoll__Storage__V1__DeleteRequest *in)
 {
@@ -437,6 +459,9 @@ void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request
         change->removes_storage = true;
         job->extra = change;
     }
+    if (atl_request_is_preview(request))
+        job->output = storage != NULL ? preview_storage_removal(job, storage)
+                                      : &pb_preview_preview_new(&job->arena)->base;
     if (storage != NULL && !shares_credential(job, storage))
         job->credential_path = credential_path_of(job, storage);
     begin_edit(job, remove_storage, NULL);

@@ -5,6 +5,7 @@ from typing import Any, cast
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
+from support.previews import Things, call_after_preview
 from support.rest import ApiError, Rest, TaskError
 from support.trial_disks import attach_trial_disk
 from support.wait import wait_for_api
@@ -30,6 +31,16 @@ def storages() -> dict[str, dict[str, Any]]:
 
 def own_pools() -> set[str]:
     return {row["pool_name"] for row in do("get", "pool")} - {".mgr", "device_health_metrics"}
+
+
+def things() -> Things:
+    return {"storage": set(storages()), "pool": own_pools(), "file-system": {row["name"] for row in do("get", "fs")},
+            "osd": {f"osd.{number}" for number in env.run("ceph", "osd", "ls").stdout.split()}}
+
+
+def destroy(path: str, /, **params: Any) -> None:
+    """Also checks the preview of the call."""
+    call_after_preview(env, "DELETE", env.path(f"ceph/{path}"), params, things)
 
 
 class CephNode(unittest.TestCase):
@@ -98,10 +109,10 @@ class CephNode(unittest.TestCase):
         do("post", env.path("qemu/100/snapshot"), snapname="one")
         for name in ("vms", "coded-data"):
             with self.assertRaisesRegex(ApiError, "still has 1 volume"):
-                do("delete", f"pool/{name}", remove_storages=1)
+                destroy(f"pool/{name}", remove_storages=1)
         do("delete", env.path("qemu/100"))
         for name in ("coded-data", "coded-metadata"):
-            do("delete", f"pool/{name}", remove_storages=1)
+            destroy(f"pool/{name}", remove_storages=1)
         upid = env.rest.delete(env.path("ceph/pool/vms"))
         env.rest.wait(upid)
         self.assertIn("storage 'vms' has no pool now", str(env.rest.get(env.path("tasks", upid, "log"))))
@@ -114,12 +125,12 @@ class CephNode(unittest.TestCase):
            keyring=env.run("ceph", "auth", "get", "client.admin").stdout)
         do("post", env.path("storage/outer/content"), vmid=100, filename="vm-100-disk-0", size="1M")
         with self.assertRaisesRegex(ApiError, "storage 'outer' still has 1 volume"):
-            do("delete", "pool/lent")
+            destroy("pool/lent")
         do("delete", env.path("storage/outer/content/vm-100-disk-0"))
         env.run("sh", "-ec", "rbd namespace create lent/other; rbd create --size 1M lent/other/theirs")
         with self.assertRaisesRegex(ApiError, "pool 'lent' still has .* RBD image"):
-            do("delete", "pool/lent", remove_storages=1)
-        do("delete", "pool/lent", remove_storages=1, force=1)
+            destroy("pool/lent", remove_storages=1)
+        destroy("pool/lent", remove_storages=1, force=1)
         self.assertEqual((storages(), own_pools()), ({}, set()))
 
     def test_3_pools_of_one_name(self) -> None:
@@ -132,7 +143,7 @@ class CephNode(unittest.TestCase):
                 errors.append(str(error).splitlines()[0])
         self.assertEqual(errors, ["pool 'twin' already exists"])
         self.assertEqual((set(storages()), own_pools()), ({"twin"}, {"twin"}))
-        do("delete", "pool/twin", remove_storages=1)
+        destroy("pool/twin", remove_storages=1)
         self.assertEqual((storages(), own_pools()), ({}, set()))
 
     def test_3_pools_that_cannot_work(self) -> None:
@@ -144,9 +155,9 @@ class CephNode(unittest.TestCase):
         self.assertIn("needs 6 nodes with OSDs, and Ceph has 1; until you add more, it cannot store anything",
                       str(env.rest.get(env.path("tasks", upid, "log"))))
         with self.assertRaisesRegex(TaskError, "the pools are 'wide-data' and 'wide-metadata'"):
-            do("delete", "pool/wide")
+            destroy("pool/wide")
         for name in ("wide-data", "wide-metadata"):
-            do("delete", f"pool/{name}")
+            destroy(f"pool/{name}")
 
     def test_4_file_systems(self) -> None:
         with self.assertRaisesRegex(TaskError, "no metadata server"):
@@ -159,17 +170,17 @@ class CephNode(unittest.TestCase):
         with self.assertRaisesRegex(TaskError, "not safe to destroy mds.a"):
             do("delete", "mds/a")
         with self.assertRaisesRegex(ApiError, "storage 'files' uses"):
-            do("delete", "fs/files")
+            destroy("fs/files")
         whole = {"remove-pools": 1, "remove-storages": 1}
         backup = "vzdump-qemu-100-2020_01_01-00_00_00.vma"
         env.run("sh", "-c", f"echo data >/mnt/pve/files/dump/{backup}")
         with self.assertRaisesRegex(ApiError, f"still has 1 backups in the file system, such as 'files:backup/{backup}'"):
-            do("delete", "fs/files", **whole)
+            destroy("fs/files", **whole)
         do("put", env.path("storage/files/content", f"files:backup/{backup}"), protected=1)
         with self.assertRaisesRegex(ApiError, f"protected backup 'files:backup/{backup}'"):
-            do("delete", "fs/files", force=1, **whole)
+            destroy("fs/files", force=1, **whole)
         do("put", env.path("storage/files/content", f"files:backup/{backup}"), protected=0)
-        do("delete", "fs/files", force=1, **whole)
+        destroy("fs/files", force=1, **whole)
         self.assertNotIn("/mnt/pve/files", env.run("cat", "/proc/mounts").stdout)
         do("delete", "mds/a")
         self.assertEqual((do("get", "mds"), own_pools()), ([], set()))
@@ -178,15 +189,15 @@ class CephNode(unittest.TestCase):
         with self.assertRaisesRegex(TaskError, "destroy all OSDs first"):
             do("post", "/cluster/ceph/purge")
         with self.assertRaisesRegex(TaskError, "osd.0 is in"):
-            do("delete", "osd/0")
+            destroy("osd/0")
         do("post", "osd/0/out")
         wait_for_api("the data to move", 200, lambda: do("get", "cmd-safety", service="osd", id=0, action="destroy")["safe"], 1)
         do("post", "stop", service="osd.0")
-        do("delete", "osd/0", cleanup=1)
+        destroy("osd/0", cleanup=1)
         do("post", "stop", service="osd", force=1)
         for number in (1, 2):
             do("post", f"osd/{number}/out", force=1)
-            do("delete", f"osd/{number}", cleanup=1, force=1)
+            destroy(f"osd/{number}", cleanup=1, force=1)
         self.assertEqual(len(do("get", env.path("disks/list"), type="unused", skipsmart=1)), 3)
         do("post", "/cluster/ceph/purge")
         self.assertEqual(do("get", "/cluster/ceph/overview")["health"], "absent")

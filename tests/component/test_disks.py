@@ -6,6 +6,7 @@ from typing import Any, cast
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
+from support.previews import Things, call_after_preview
 from support.rest import ApiError, TaskError
 from support.trial_disks import add_trial_disk
 
@@ -30,6 +31,18 @@ def describe(device: str) -> dict[str, Any]:
     return next(row for row in do("get", "disks/list", skipsmart=1) if row["devpath"] == device)
 
 
+def remove(verb: str, path: str, device: str, /, **params: Any) -> None:
+    """Also checks the preview of the call."""
+    def things() -> Things:
+        return {"storage": {row["storage"] for row in do("get", "/storage")},
+                "folder" if params.get("cleanup-disks") else "folder-unmounted":
+                {row["path"].removeprefix("/mnt/pve/") for row in do("get", "disks/directory")},
+                "empty-group": {row["name"] for row in do("get", "disks/lvm")["children"]},
+                "device-wiped": {device} if describe(device).get("used") else set()}
+
+    call_after_preview(env, verb, env.path(path), params, things)
+
+
 class Disks(unittest.TestCase):
     def setUp(self) -> None:
         self.disk = add_trial_disk(self, env, "one")
@@ -43,9 +56,9 @@ class Disks(unittest.TestCase):
         self.assertEqual(folder["unitfile"], r"/etc/systemd/system/mnt-pve-my\x2ddata.mount")
         do("post", "qemu", vmid=100, scsi0="my-data:0.001")
         with self.assertRaisesRegex(ApiError, "mounted at /mnt/pve/my-data"):
-            do("put", "disks/wipedisk", disk=self.disk)
+            remove("PUT", "disks/wipedisk", self.disk, disk=self.disk)
         with self.assertRaisesRegex(ApiError, "guest 100 has 'my-data:100/"):
-            do("delete", "disks/directory/my-data")
+            remove("DELETE", "disks/directory/my-data", self.disk)
         do("delete", "qemu/100")
         self.assertIn("xfs", str(describe(self.disk)["contents"]))
         with subprocess.Popen(env.node.enter("env", "-C", folder["path"], "cat"), bufsize=0, stdin=subprocess.PIPE,
@@ -54,7 +67,7 @@ class Disks(unittest.TestCase):
             cast(Any, shell.stdout).read(1)
             with self.assertRaisesRegex(TaskError, r"process \d+ \(cat\) uses it"):
                 do("delete", "disks/directory/my-data")
-        do("delete", "disks/directory/my-data", **{"cleanup-config": 1, "cleanup-disks": 1})
+        remove("DELETE", "disks/directory/my-data", self.disk, **{"cleanup-config": 1, "cleanup-disks": 1})
         self.assertEqual(([row["storage"] for row in do("get", "/storage")], do("get", "disks/directory")), (["local"], []))
         self.assertEqual((env.run("wipefs", self.disk).stdout, describe(self.disk).get("used")), ("", None))
 
@@ -66,21 +79,25 @@ class Disks(unittest.TestCase):
                                                              pass_fds=[held.fileno()], stdout=subprocess.PIPE) as reader:
             cast(Any, reader.stdout).read(1)
             with self.assertRaisesRegex(ApiError, r"\(cat\) has it open"):
-                do("put", "disks/wipedisk", disk=self.disk)
+                remove("PUT", "disks/wipedisk", self.disk, disk=self.disk)
         do("post", "qemu", vmid=100, scsi0=self.disk)
         with self.assertRaisesRegex(ApiError, "guest 100 uses it as scsi0"):
-            do("put", "disks/wipedisk", disk=self.disk)
+            remove("PUT", "disks/wipedisk", self.disk, disk=self.disk)
         do("delete", "qemu/100")
-        do("put", "disks/wipedisk", disk=self.disk)
+        remove("PUT", "disks/wipedisk", self.disk, disk=self.disk)
         self.assertEqual(env.run("wipefs", self.disk).stdout, "")
+
+    def test_a_folder_that_is_only_unmounted_keeps_its_disk(self) -> None:
+        do("post", "disks/directory", name="kept", device=self.disk)
+        remove("DELETE", "disks/directory/kept", self.disk)
 
     def test_the_group_of_a_storage_is_in_use(self) -> None:
         do("post", "disks/lvm", name="data", device=self.disk, add_storage=1)
         group, = (row for row in do("get", "disks/lvm")["children"] if row["name"] == "data")
         self.assertEqual([row["name"] for row in group["children"]], [self.disk])
         with self.assertRaisesRegex(ApiError, "'data' holds a storage"):
-            do("put", "disks/wipedisk", disk=self.disk)
-        do("delete", "disks/lvm/data", **{"cleanup-config": 1, "cleanup-disks": 1})
+            remove("PUT", "disks/wipedisk", self.disk, disk=self.disk)
+        remove("DELETE", "disks/lvm/data", self.disk, **{"cleanup-config": 1, "cleanup-disks": 1})
         self.assertIsNone(describe(self.disk).get("used"))
 
     def test_wrong_requests_change_nothing(self) -> None:
@@ -88,6 +105,9 @@ class Disks(unittest.TestCase):
                               ("not a disk of this node", {"device": "/dev/null"})):
             with self.assertRaisesRegex(ApiError, cause):
                 do("post", "disks/directory", **{"name": "data", "device": self.disk, **params})
+        for path, params in (("lvmthin/none", {"volume-group": "none"}), ("zfs/none", {})):
+            with self.assertRaises(ApiError):
+                remove("DELETE", f"disks/{path}", self.disk, **params)
         self.assertEqual(env.run("wipefs", self.disk).stdout, "")
         self.assertEqual(do("get", "disks/smart", disk=self.disk)["health"], "UNKNOWN")
 

@@ -12,7 +12,7 @@ import support_path  # noqa: F401
 from support.cases import NodeCase, Row, add_user, finish_task
 from support.deploy import guests
 from support.paths import BUILD
-from support.rest import ApiError, TaskError
+from support.rest import ADMIN, ApiError, Rest, TaskError
 from support.sites import fingerprint_of, wait_for_status
 from support.wait import wait_for_api
 
@@ -21,8 +21,15 @@ ID = 100
 Thing = tuple[Any, ...]
 METHODS = {row["method"].removeprefix("atoll.").replace(".v1", ""): row
            for row in json.loads(Path(BUILD, "gen/contract.json").read_text(encoding="utf-8"))}
-ELSEWHERE = {"kubernetes.Clusters.Scale": "tests/cluster/test_kubernetes.py"}  # it needs nodes that have joined
-MARKED = sorted(name for name, row in METHODS.items() if row["preview"] and name not in ELSEWHERE)
+ELSEWHERE = {  # they need nodes that have joined, Ceph, or disks
+    "cluster/test_kubernetes.py": "kubernetes.Clusters.Scale",
+    "component/test_ceph_node.py": "ceph.Osds.Destroy ceph.Pools.Destroy ceph.Pools.DestroyFileSystem",
+    "component/test_disks.py": "disk.Disks.Wipe disk.Disks.RemoveFolder disk.Disks.RemoveGroup disk.Disks.RemoveThinPool "
+                               "disk.Disks.RemovePool"}
+MARKED = sorted({name for name, row in METHODS.items() if row["preview"]} - set(" ".join(ELSEWHERE.values()).split()))
+# For each code of an item, the list that has such things, and the field with their name.
+LISTS = {"user": ("/access/users", "userid"), "group": ("/access/groups", "groupid"), "storage": ("/storage", "storage"),
+         "backup-store": ("/nodes/localhost/backup-stores", "store"), "bin-entry": ("/cluster/bin", "entry")}
 
 
 def thing_of(item: Row) -> Thing | None:
@@ -30,6 +37,10 @@ def thing_of(item: Row) -> Thing | None:
     code = item["code"].removeprefix("site-") if item["code"] != "site-volume" else ""
     if code in ("disk", "volume", "backup", "cloud-init"):
         return "volume", item["volid"]
+    if code in LISTS:
+        return code, item["name"]
+    if code in ("replica", "replica-stays"):
+        return "replication", item["vmid"]
     if code == "snapshot":
         return code, item["vmid"], item["name"]
     return (code.replace("member", "guest"), item["vmid"]) if code in ("guest", "member", "stop") else None
@@ -90,6 +101,9 @@ class PreviewCase(NodeCase):
 
     def things(self) -> set[Thing]:
         found: set[Thing] = {("volume", volid) for storage in ("one", "saved") for volid in self.volumes(storage)}
+        found |= {(code, row[key]) for code, (path, key) in LISTS.items() for row in self.rest.get(path)}
+        found |= {("replication", row["guest"]) for row in self.rest.get("/cluster/replication")}
+        found |= {("guest", row["vmid"]) for row in self.rest.get("/cluster/resources", type="vm") if row["node"] == "gone"}
         for kind in ("qemu", "lxc"):
             for vmid in (row["vmid"] for row in self.rest.get(self.env.path(kind))):
                 found |= {("guest", vmid), *(("snapshot", vmid, row["name"]) for row in self.rest.get(
@@ -155,6 +169,70 @@ class Generated(PreviewCase):
         self.rest.put(self.env.path("storage/saved/content", protected), protected=1)
         return {"storage": "saved", "prune-backups": "keep-last=1"}
 
+    def case_updateconfig(self, kind: str) -> Row:
+        """One disk is only detached, and the other is deleted."""
+        self.make(kind)
+        self.add_disk(kind)
+        self.rest.put(self.env.path(kind, ID, "config"), delete="scsi1" if kind == "qemu" else "mp0")
+        self.add_disk(kind)
+        return {"delete": "unused0,scsi1,ide2", "virtio1": f"one:{TINY}"} if kind == "qemu" else {
+            "delete": "unused0,mp0", "mp1": "one:0.02,mp=/new"}
+
+    case_updateconfigtask = case_updateconfig
+
+    def case_unlink(self, kind: str) -> Row:
+        self.make(kind)
+        self.add_disk(kind)
+        return {"idlist": "scsi1", "force": 1}
+
+    def case_agentshutdown(self, _: str) -> Row:
+        self.env.make_vm(ID)
+        self.env.wait_for_agent(ID)
+        return {}
+
+    def case_storage_delete(self, _: str) -> Row:
+        self.rest.post("/storage", storage="spare", type="dir", path="/srv/one/spare", content="images")
+        self.task("qemu", vmid=ID, scsi0=f"spare:{TINY}")
+        self.addCleanup(self.shell, "rm -r /srv/one/spare")
+        return {"storage": "spare", "force": 1}
+
+    def case_empty(self, _: str) -> Row:
+        self.rest.put("/cluster/options", bin=3)
+        self.addCleanup(self.rest.put, "/cluster/options", bin=self.BIN_DAYS)
+        for kind in ("qemu", "lxc"):
+            self.make(kind)
+            self.rest.wait(self.rest.delete(self.env.path(kind, ID)))
+        return {"all": 1}
+
+    def case_deleteuser(self, _: str) -> Row:
+        self.rest.post("/access/users", userid="leaver@pve")
+        return {"userid": "leaver@pve"}
+
+    def case_deletedomain(self, _: str) -> Row:
+        self.rest.post("/access/domains", realm="corp", type="ldap", server1="127.0.0.1", base_dn="dc=a", user_attr="uid")
+        for name in ("ann", "bob"):
+            self.rest.post("/access/users", userid=f"{name}@corp")
+        return {"realm": "corp"}
+
+    def case_forgetguest(self, _: str) -> Row:
+        text = b"memory: 32\n".hex()
+        self.env.atoll("store", "txn", "--operation", f"kind=put,path=nodes/gone/qemu-server/{ID}.conf,content={text}")
+        wait_for_api("the guest", 30, lambda: ("guest", ID) in self.things())
+        return {"vmid": ID}
+
+    def case_datastore_delete(self, _: str) -> Row:
+        self.task("backup-stores", store="vault", path=f"{self.env.node.state_dir}/vault")
+        return {"store": "vault"}
+
+    def case_deletejob(self, _: str) -> Row:
+        """A single node has no valid target, so the job enters the file directly."""
+        self.make("qemu")
+        self.env.atoll("store", "put", "replication.cfg", "-", text_in=f"local: {ID}-0\n\ttarget gone\n\tdisable 1\n")
+        wait_for_api("the job", 30, lambda: self.rest.get("/cluster/replication"))
+        self.assertEqual(codes(self.rest.delete(f"/cluster/replication/{ID}-0", preview=1), "changes"), ["replica gone"])
+        self.assertIn("replicas", [item["code"] for item in self.preview("DELETE", f"qemu/{ID}")["changes"]])
+        return {"id": f"{ID}-0", "force": 1}
+
     def case_fleet(self, method: str) -> Row:
         self.make("qemu")
         count = 1 if method in ("update", "rollback") else 2
@@ -200,7 +278,8 @@ class Generated(PreviewCase):
     def check_method(self, name: str) -> None:
         area, _, method = name.lower().split(".")
         shared = {"fleet": self.case_fleet, "recovery": self.case_plan, "kubernetes": lambda _: self.case_kubernetes()}
-        params = shared[area](method) if area in shared else getattr(self, f"case_{method}")(area)
+        own = f"case_{area}_{method}" if hasattr(self, f"case_{area}_{method}") else f"case_{method}"
+        params = shared[area](method) if area in shared else getattr(self, own)(area)
         verb, pattern = METHODS[name]["verb"].upper(), METHODS[name]["path"]
         params |= {"vmid": ID} if area in ("qemu", "lxc") else {}
         path = pattern.format(node=self.env.name, **params)
@@ -212,8 +291,12 @@ class Generated(PreviewCase):
         self.assertEqual(self.traces(), before)
         self.assertEqual(preview["refusals"], [])
 
-        if upid := self.rest.call(verb, path, {**params, "preview": 0}):
-            finish_task(self.rest, upid)
+        if method == "empty":
+            before[0] |= {("volume", volid) for entry in before[2] for volid in entry["volume"]}
+        if str(answer := self.rest.call(verb, path, {**params, "preview": 0})).startswith("UPID:"):
+            finish_task(self.rest, answer)
+        elif method == "agentshutdown":
+            wait_for_api("the shutdown", 120, lambda: self.status("qemu", ID)["status"] == "stopped")
         elif method == "deletemember":
             wait_for_api("the removal", 60, lambda: os.path.basename(path) not in str(self.rest.get(os.path.dirname(path))))
         items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
@@ -221,7 +304,7 @@ class Generated(PreviewCase):
                       if kind == "volume" and volid.split("/")[-2].split(":")[-1] == str(item["vmid"])}
         self.assertEqual({thing_of(item) for item in items} - {None} | of_members, before[0] - self.things(), preview)
         in_bin = {volid for entry in self.rest.get("/cluster/bin") for volid in entry.get("volume", [])
-                  if "cloudinit" not in volid}
+                  if "cloudinit" not in volid and ("bin-entry", entry["entry"]) not in before[0]}
         self.assertEqual({item["volid"] for item in items if item.get("source") == "bin" and "volid" in item}, in_bin)
         self.assertTrue(items)
 
@@ -250,7 +333,9 @@ class Answers(PreviewCase):
         for query in ("preview=", "preview=maybe", "preview=1&preview=0"):
             self.refused(400, "once, as 0 or 1", self.rest.delete, f"{guest}?{query}")
         self.refused(400, "once, as 0 or 1", self.rest.post, f"{guest}/status/stop?preview=0", preview=1)
-        self.refused(400, "preview", self.rest.post, self.env.path("execute"),
+        admin = Rest(self.env.node.url, self.env.ca)
+        admin.login(ADMIN, self.env.password)
+        self.refused(400, "preview", admin.post, self.env.path("execute"),
                      commands=json.dumps([{"path": f"qemu/{ID}", "method": "DELETE", "args": {"preview": 1}}]))
         self.assertEqual(self.traces(), before)
 
@@ -328,7 +413,14 @@ class Answers(PreviewCase):
                 self.assertIn("state", codes(preview, "lost"))
                 self.assertNotRegex(str(preview), r"a secret|\$[56y]\$")
             kept = self.preview("POST", rollback, **{"keep-current": 1})
-            self.assertEqual((kept["lost"], [item["source"] for item in kept["recoverable"]]), ([], ["snapshot"]))
+            self.assertEqual((kept["lost"], [item["source"] for item in kept["recoverable"]]), ([], ["snapshot"]), kept)
+
+            for path, params in ((rollback, {}), (kind, {"vmid": ID, "force": 1, **source})):
+                params["keep-firewall"] = 1
+                self.assertNotIn("net0", str(codes(self.preview("POST", path, **params), "changes")))
+                self.task(path, **params)
+                self.assertIn("firewall=1", self.config(kind, ID)["net0"])
+                self.assertNotIn("tags", self.config(kind, ID))
             self.tearDown()
 
     def test_the_stop_of_a_fresh_desktop_names_its_user(self) -> None:
@@ -341,6 +433,7 @@ class Answers(PreviewCase):
         for verb in ("stop", "shutdown"):
             self.assertEqual(codes(self.preview("POST", f"qemu/{vmid}/status/{verb}"), "lost"), ["desktop ann@pve"])
             self.assertEqual(self.preview("POST", f"qemu/{ID}/status/{verb}")["lost"], [])
+        self.assertEqual(codes(self.rest.delete("/access/users/ann@pve", preview=1), "lost"), ["desktop ann@pve"])
         self.assertIn("desktop ann@pve", codes(self.rest.delete("/cluster/fleets/lab", force=1, preview=1), "lost"))
 
         self.rest.wait(self.rest.post("/cluster/desktops", fleet="own", group="class", mode="personal", spares=1, max=1,
@@ -348,7 +441,9 @@ class Answers(PreviewCase):
         vmid = wait_for_api("a desktop", 120, lambda: ann.post("/cluster/desktops/own/connect").get("vmid"))
         self.assertEqual(self.preview("POST", f"qemu/{vmid}/status/stop")["lost"], [])
         self.assertEqual(self.preview("DELETE", f"qemu/{vmid}", force=1)["refusals"][0]["code"], "guest-is-personal-desktop")
-        self.assertIn("disk scsi0", codes(self.rest.delete("/cluster/fleets/own", force=1, preview=1), "lost"))
+        preview = self.rest.delete("/cluster/fleets/own", force=1, preview=1)
+        self.assertIn("disk scsi0", codes(preview, "lost"))
+        self.assertIn("template own-v1", codes(preview, "changes"))
 
     def test_the_command_prints_it_and_no_log_calls_it_a_deletion(self) -> None:
         self.make("qemu")

@@ -34,5 +34,6 @@ class Bin(FormCase):
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 7981), **{"for-good": 1})))
         self.assertIn("vm-7981-disk-0", self.config(7981)["scsi0"])
         page.press("Delete gone (7980) for good")
-        page.press("Delete for good", "dialog")
+        self.assertIn("vm-7980-disk-0", page.read_preview())
+        page.agree("Delete for good", "7980")
         page.wait("the empty bin", lambda: "The bin is empty" in page.text())

@@ -27,8 +27,7 @@ class DiskCases(BrowserCase):
         page.inspect("disks")
         page.click("form [type=submit]")
         page.find("dialog li", "ext4 'photos'")
-        page.fill("dialog input", disk.removeprefix("/dev/"))
-        page.click("dialog button", "Wipe")
+        page.agree("Wipe", disk.removeprefix("/dev/"))
         # A poll with wipefs would hold the disk open, and the node refuses to wipe a disk that is in use.
         page.wait("the wipe", lambda: env.rest.get(env.path("tasks"), typefilter="wipedisk", source="archive"))
         self.assertEqual(env.run("wipefs", disk).stdout, "")
@@ -36,7 +35,7 @@ class DiskCases(BrowserCase):
         page.find(f"[name=devices] [value='{disk}']")
         page.inspect("disks-pool-form")
 
-    def test_a_pool_is_drawn_and_its_removal_names_its_disks(self) -> None:
+    def test_a_pool_is_drawn_and_the_node_judges_its_removal(self) -> None:
         page = self.page
         page.run(ANSWER, {"zfs": POOLS, "zfs/vault": POOL})
         self.addCleanup(page.open, "/")
@@ -46,5 +45,4 @@ class DiskCases(BrowserCase):
         page.inspect("disks-pool")
         page.go(f"/node/{self.env.name}/disks?view=zfs&action=remove&for=vault")
         page.click("form [type=submit]")
-        page.find("dialog li", OLD)
-        page.find("dialog li", GOOD)
+        self.assertIn("Refused", page.read_preview())

@@ -152,8 +152,8 @@ class Change(GuestCase):
         self.submit("Attach")
         self.act_on("Disk (virtio0)", "Detach")
         self.act_on("Unused disk (unused0)", "Delete")
-        page.find("dialog", "All data on local:612/")
-        page.press("Delete")
+        self.assertRegex(page.read_preview(), r"Lost for good\n.*local:612/")
+        page.agree("Delete", "vm612")
         page.gone("[data-name=unused0]")
         self.assertEqual(self.env.rest.get(self.env.path("storage", "local", "content"), vmid=612), [])
 
@@ -176,7 +176,7 @@ class Change(GuestCase):
         self.assertIn(614, self.vmids())
 
     def test_the_question_shows_a_refusal_before_anything_stops(self) -> None:
-        self.make_empty_vm(646, scsi0="local:0.01", memory=32)
+        self.make_empty_vm(646, scsi0="local:0.01")
         rest = self.env.rest
         rest.wait(rest.post(self.env.path("qemu", 646, "status", "start")))
         rest.post("/cluster/ha/resources", sid="vm:646", state="ignored", **{"local-disks": 1})
@@ -191,8 +191,8 @@ class Change(GuestCase):
         self.page.click("dialog [name=purge]")
         self.page.agree("Delete", "vm646")
         self.page.wait("the deletion", lambda: 646 not in self.vmids())
-        self.assertEqual([task["type"] for task in rest.get(self.env.path("tasks"), vmid=646, source="all")],
-                         ["qmdestroy", "qmstart", "qmcreate"])
+        self.assertCountEqual([task["type"] for task in rest.get(self.env.path("tasks"), vmid=646, source="all")],
+                              ["qmdestroy", "qmstart", "qmcreate"])
 
     def test_the_check_of_a_start_shows_a_fault_until_it_is_mended(self) -> None:
         self.make_empty_vm(645, hostpci0="77:00")

@@ -10,12 +10,13 @@ class Restores(BrowserCase):
         folder = pathlib.Path(self.env.node.state_dir, "restores")
         rest.post("/storage", storage="restores", type="dir", path=folder, content="backup")
         self.addCleanup(rest.delete, "/storage/restores", force=1)
-        rest.wait(rest.post(self.env.path("qemu"), vmid=1890, name="saved", memory=64, scsi0="local:0.01,format=qcow2"))
+        rest.wait(rest.post(self.env.path("qemu"), vmid=1890, name="saved", memory=64, scsi0="local:0.01,format=qcow2",
+                            net0="virtio,bridge=vmbr0"))
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 1890))))
         rest.wait(rest.post(self.env.path("vzdump"), vmid=1890, storage="restores"))
         content = self.env.path("storage", "restores", "content")
         volid = rest.get(content)[0]["volid"]
-        rest.put(config, name="changed")
+        rest.put(config, name="changed", net0=rest.get(config)["net0"] + ",firewall=1")
         page.go("/guest/1890/backups")
         page.press(f"Actions for {volid}")
         page.press("Restore")
@@ -24,8 +25,12 @@ class Restores(BrowserCase):
         page.press("Restore", ".side-panel")
         self.assertIn("name: changed → saved", page.read_preview())
         page.inspect("restore-replace")
+        page.find("dialog li", "The firewall of net0 goes off")
+        page.click("dialog [name=keep-firewall]")
+        page.gone("dialog li", "The firewall of net0 goes off")
         page.agree("Restore", "changed")
         page.wait("the restore", lambda: (now := rest.get(config)).get("name") == "saved" and "lock" not in now)
+        self.assertIn("firewall=1", rest.get(config)["net0"])
 
         (folder / "dump" / "vzdump-qemu-1890-2020_01_01-00_00_00.vma").touch()
         rest.put("/storage/restores", **{"prune-backups": "keep-last=1"})

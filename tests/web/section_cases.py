@@ -24,7 +24,7 @@ class Sections(BrowserCase):
 
     def delete(self, row: str, verb: str = "Delete") -> None:
         self.act_on(row, verb)
-        self.page.find("dialog")
+        self.page.read_preview()
         self.page.press(verb)
         self.page.gone(f"[aria-label='Actions for {row}']")
 
@@ -72,7 +72,9 @@ class Sections(BrowserCase):
         content = self.env.path("storage", "local", "content")
         sizes = {row["volid"]: row["size"] for row in self.env.rest.get(content)}
         self.assertEqual(sizes["local:iso/from-the-page.iso"], 3 << 20)
-        self.delete("local:iso/from-the-page.iso")
+        self.act_on("local:iso/from-the-page.iso", "Delete")
+        page.agree("Delete", "from-the-page.iso")
+        page.gone("td", "from-the-page.iso")
         self.assertNotIn("local:iso/from-the-page.iso", self.column(content, "volid"))
 
     def test_a_user_gets_a_permission_and_a_token(self) -> None:

@@ -40,6 +40,8 @@ REASONS = {
         sdn.Vnets Delete
         sdn.Zones Delete
         site.Sites Delete""",
+    "It removes a group and its permissions. Its users keep their desktops.": """
+        access.Access DeleteGroup""",
     "It ends a credential, and a new one can take its place.": """
         access.Access Logout DeleteToken
         access.Factors DeleteFactor DeleteFactors
@@ -49,30 +51,20 @@ REASONS = {
     "It removes a machine or a daemon that holds neither guests nor their data.": """
         ceph.Daemons DestroyMonitor DestroyManager DestroyServer
         cluster.ClusterConfig RemoveWitness RemoveAssociate""",
+    "It removes a node that is off. The files and volumes of its guests stay.": """
+        cluster.ClusterConfig RemoveNode""",
+    "It removes copied settings of guests that cannot start yet. Their disks and their source stay.": """
+        import.Pve Cancel""",
+    "It lets HA move guests back. That is a migration, after which each guest that ran runs again.": """
+        ha.Ha DisableMaintenance""",
     "It stages or discards a change, ends a wait, or does nothing.": """
         network.Network Remove Revert
         node.NodeSettings DeleteSubscription
         node.NodeUpgrades CancelUpgrade
         sdn.Sdn Unlock""",
+    "It ends a task, which takes back only its own unfinished work. For a live restore, that is the guest that it started.": """
+        task.Tasks Stop""",
 }
-
-# These need a preview and have none yet. The list may only shrink. It also has the known methods with other verbs.
-MISSING = """
-    access.Access DeleteUser DeleteGroup
-    access.Realms DeleteDomain
-    bin.Bin Empty
-    ceph.Osds Destroy
-    ceph.Pools Destroy DestroyFileSystem
-    cluster.ClusterConfig RemoveNode ForgetGuest
-    datastore.Datastores Delete
-    disk.Disks RemoveFolder RemoveGroup RemoveThinPool RemovePool
-    ha.Ha DisableMaintenance
-    import.Pve Cancel
-    lxc.Lxc UpdateConfig
-    qemu.Qemu UpdateConfig UpdateConfigTask AgentShutdown
-    replication.Replication DeleteJob
-    storage.Storage Delete
-    task.Tasks Stop"""
 
 
 def names_in(table: str) -> list[str]:
@@ -81,7 +73,7 @@ def names_in(table: str) -> list[str]:
 
 
 def check(methods: list[Any]) -> None:
-    listed = [name for table in (*REASONS.values(), MISSING) for name in names_in(table)]
+    listed = [name for table in REASONS.values() for name in names_in(table)]
     for method in methods:
         if method.preview is not None and method.full_name in listed:
             raise ContractError(f"{method.full_name}: it has a preview, so take it out of tools/contract/deletions.py")

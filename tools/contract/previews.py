@@ -13,7 +13,7 @@ def is_preview(method: Any) -> bool:
 
 
 def link(methods: list[Any]) -> None:
-    """Gives each preview of a service the permission and the deadline of its method."""
+    """Gives each preview of a service the permission, the callers and the deadline of its method."""
     previews = {method.name: method for method in methods if is_preview(method)}
     for method in methods:
         if method.rest is None or not method.rest.preview:
@@ -28,6 +28,7 @@ def link(methods: list[Any]) -> None:
             raise ContractError(f"{method.full_name}: only a change with a path and no field `preview` can have a preview")
         preview.rest = type(method.rest)(perm=method.rest.perm, no_token=method.rest.no_token,
                                          deadline_ms=method.rest.deadline_ms, idempotent=True)
+        preview.callers = method.callers
         method.preview = preview
     for preview in previews.values():
         raise ContractError(f"{preview.full_name}: no method with the option preview belongs to it")

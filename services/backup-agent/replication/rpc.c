@@ -7,6 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "io/zone.h"
+#include "pure/preview.h"
 #include "replication/replication.h"
 
 static enum atl_code require(struct backup_agent *agent, struct atl_request *request, const char *id,
@@ -217,6 +218,23 @@ static void handle_delete(struct backup_replication *replication, struct atl_req
     begin_edit(request, &in->base, replication, delete_job);
 }
 
+static enum atl_code preview_job_deletion(struct backup_replication *replication, struct atl_request *request,
+                                          const Atoll__Replication__V1__DeleteJobRequest *in,
+                                          struct atl_error *err)
+{
+    struct atl_preview preview = {.arena = atl_request_arena(request)};
+    struct backup_replication_view view;
+    const struct backup_replication_job *job =
+        open_job(replication->agent, request, in->id, "VM.Replicate", &view, err);
+    if (job == NULL)
+        return err->code;
+    atl_preview_add(&preview, ATL_PREVIEW_CHANGES,
+                    (struct atl_preview_item){.code = in->force || in->keep ? "replica-stays" : "replica",
+                                              .vmid = job->vmid,
+                                              .name = job->section->target});
+    return atl_request_reply(request, &atl_preview_answer(&preview)->base);
+}
+
 /* --- the jobs of this node --- */
 
 static const char *state_name(const struct backup_replication *replication,
@@ -355,8 +373,9 @@ static void handle_log(struct backup_replication *replication, struct atl_reques
 
 ATL_HANDLERS(replication_v1_Replication, struct backup_replication, .ListJobs_try = handle_list,
              .CreateJob = handle_create, .GetJob_try = handle_get, .UpdateJob = handle_update,
-             .DeleteJob = handle_delete, .ListStatus_try = handle_list_status, .GetStatus = handle_status,
-             .ReadLog = handle_log, .ScheduleNow = handle_schedule_now);
+             .DeleteJob = handle_delete, .DeleteJobPreview_try = preview_job_deletion,
+             .ListStatus_try = handle_list_status, .GetStatus = handle_status, .ReadLog = handle_log,
+             .ScheduleNow = handle_schedule_now);
 
 void backup_replication_serve(struct backup_replication *replication)
 {

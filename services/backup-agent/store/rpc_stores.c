@@ -6,6 +6,7 @@
 #include "bus/handlers.h"
 #include "pure/retention.h"
 #include "store/stores.h"
+#include "task/preview.h"
 #include "task/request.h"
 
 /* The task creates the account and the storage with the rights of the user, not with those of the agent. */
@@ -88,6 +89,18 @@ static void handle_update(struct backup_stores *stores, struct atl_request *requ
     backup_stores_answer(stores, request, draft, &error);
 }
 
+static void reply_with_store_preview(struct atl_request *request,
+                                     const Atoll__Datastore__V1__StoresFile *file, const char *store)
+{
+    struct atl_preview preview = {.arena = atl_request_arena(request)};
+    atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "backup-store", store);
+    for (size_t i = 0; i < file->n_syncs; i++)
+        if (strcmp(file->syncs[i]->store, store) == 0)
+            atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "sync-job", file->syncs[i]->id);
+    atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "content-stays", store);
+    (void)atl_request_reply(request, &atl_preview_answer(&preview)->base);
+}
+
 static void handle_delete(struct backup_stores *stores, struct atl_request *request,
                           const Atoll__Datastore__V1__StoreRequest *params)
 {
@@ -97,6 +110,10 @@ static void handle_delete(struct backup_stores *stores, struct atl_request *requ
         return;
     struct atl_error error = {0};
     error.code = backup_s3_check_unused_store(draft, params->store, &error);
+    if (atl_request_is_preview(request) && error.code == ATL_OK) {
+        reply_with_store_preview(request, draft, params->store);
+        return;
+    }
     size_t kept = 0;
     for (size_t i = 0; i < draft->n_stores; i++)
         if (draft->stores[i] != store)
@@ -200,8 +217,8 @@ static void handle_update_server(struct backup_stores *stores, struct atl_reques
 ATL_HANDLERS(datastore_v1_Datastores, struct backup_stores, .List = backup_handle_list_stores,
              .Get = backup_handle_get_store, .ListSnapshots = backup_handle_list_snapshots,
              .Create = handle_create, .Connect = handle_connect, .Update = handle_update,
-             .Delete = handle_delete, .Collect = handle_collect, .Verify = handle_verify,
-             .Prune = handle_prune, .Refresh = handle_refresh,
+             .Delete = handle_delete, .DeletePreview = handle_delete, .Collect = handle_collect,
+             .Verify = handle_verify, .Prune = handle_prune, .Refresh = handle_refresh,
              .CreateBucketSync = backup_handle_create_bucket_sync, .ChangeOwner_try = handle_change_owner,
              .ListSyncs = backup_handle_list_syncs, .CreateSync = backup_handle_create_sync,
              .UpdateSync = backup_handle_update_sync, .DeleteSync = backup_handle_delete_sync,

@@ -116,7 +116,7 @@ static enum atl_code serve_task(struct atl_oneshot *call, const void *input, con
     work->n_hosts = ceph.state.host_count;
     call->task_id = make_task_id(call, input, method->id);
     call->task_data = &work->base;
-    return ATL_OK;
+    return atl_rpc_is_preview(call->rpc) ? ceph_run_preview(call, method->work, in, err) : ATL_OK;
 }
 
 /* Defines a method with a task. The further arguments are the members of its struct task_method. */
@@ -158,4 +158,8 @@ TASK(Pools_AddFileSystem, AddFileSystemRequest, ceph_create_file_system, .id = "
 TASK(Pools_CreateFileSystem, AddFileSystemRequest, ceph_create_file_system, .id = "name",
      .check = check_new_file_system);
 TASK(Pools_DestroyFileSystem, DestroyFileSystemRequest, ceph_destroy_file_system, .id = "name",
+     .check = ceph_check_file_system_removal);
+TASK(Osds_DestroyPreview, DestroyOsdRequest, ceph_preview_osd);
+TASK(Pools_DestroyPreview, DestroyPoolRequest, ceph_preview_pool, .check = ceph_check_pool_removal);
+TASK(Pools_DestroyFileSystemPreview, DestroyFileSystemRequest, ceph_preview_file_system,
      .check = ceph_check_file_system_removal);

@@ -145,20 +145,42 @@ static void name_wiped_disks(struct ceph_op *op, const char *node, uint32_t id)
     }
 }
 
+static enum atl_code check_osd_removal(struct ceph_op *op, const char *id, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyOsdRequest *in = op->input;
+    ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_OSDS, err));
+    const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
+    if (osd == NULL && node_of(op, osd, id) == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%s does not exist", id);
+    return osd != NULL ? check_destroyable(op, osd, id, in->force, err) : ATL_OK;
+}
+
+enum atl_code ceph_preview_osd(struct ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyOsdRequest *in = op->input;
+    const char *id = ceph_number(in->osdid, op->arena);
+    const char *name = atl_arena_format(op->arena, "osd.%s", id);
+    struct atl_error cause = {0};
+    ATL_TRY(check_osd_removal(op, id, err));
+
+    const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
+    if (in->force && osd != NULL && check_destroyable(op, osd, id, false, &cause) != ATL_OK)
+        atl_preview_add_named(op->preview, ATL_PREVIEW_LOST, "osd-data", name);
+    atl_preview_add_named(op->preview, ATL_PREVIEW_CHANGES, "osd", name);
+    if (in->cleanup && node_of(op, osd, id) != NULL)
+        atl_preview_add_named(op->preview, ATL_PREVIEW_CHANGES, "osd-wiped", name);
+    return ATL_OK;
+}
+
 enum atl_code ceph_destroy_osd(struct ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__DestroyOsdRequest *in = op->input;
     const char *id = ceph_number(in->osdid, op->arena);
     ATL_TRY(ceph_lock(op, err));
-    ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_OSDS, err));
+    ATL_TRY(check_osd_removal(op, id, err));
 
     const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
     const char *node = node_of(op, osd, id);
-    if (osd == NULL && node == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%s does not exist", id);
-
-    if (osd != NULL)
-        ATL_TRY(check_destroyable(op, osd, id, in->force, err));
     if (osd != NULL)
         ATL_TRY(CEPH_RUN_COMMAND(op, err, "osd purge-actual", {"id", .json = id}, CEPH_SURE));
     if (node == NULL)

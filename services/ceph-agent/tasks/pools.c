@@ -49,6 +49,31 @@ static enum atl_code remove_storages(struct ceph_op *op, bool forces, bool only_
     return ATL_OK;
 }
 
+/* Names the disks of guests that go with the storages, and the storages if the call removes them. */
+static enum atl_code preview_storages(struct ceph_op *op, bool removes, bool forces, struct atl_error *err)
+{
+    for (size_t i = 0; i < op->work->n_storages; i++) {
+        Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
+        const void *output = NULL;
+        request.storage = op->work->storages[i];
+        pb_storage_delete_request_set_force(&request, forces || !removes);
+        ATL_TRY(ceph_call_storage_agent(&op->ceph, &atl_rpc_storage_v1_Storage_DeletePreview, &request.base,
+                                        &output, err));
+        const Atoll__Preview__V1__Preview *own = output;
+        if (own->n_refusals > 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "%s", own->refusals[0]->text);
+        for (size_t k = 0; k < own->n_changes; k++)
+            if (own->changes[k]->has_vmid)
+                atl_preview_add_removed(op->preview,
+                                        (struct atl_preview_item){.code = "volume",
+                                                                  .vmid = own->changes[k]->vmid,
+                                                                  .volid = own->changes[k]->volid});
+        if (removes)
+            atl_preview_add_named(op->preview, ATL_PREVIEW_CHANGES, "storage", request.storage);
+    }
+    return ATL_OK;
+}
+
 /* Runs the script. If that fails, runs each command of `undo`. */
 static enum atl_code do_or_undo(struct ceph_op *op, const struct ceph_script *script,
                                 const struct ceph_script *undo, struct atl_error *err)
@@ -145,13 +170,28 @@ enum atl_code ceph_update_pool(struct ceph_op *op, struct atl_error *err)
     return ATL_OK;
 }
 
+static enum atl_code plan_pool_destruction(struct ceph_op *op, struct ceph_script *script,
+                                           struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyPoolRequest *in = op->input;
+    ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_POOL_COMMANDS, err));
+    return ceph_plan_pool_removal(op->state, in->name, !in->has_remove_ecprofile || in->remove_ecprofile,
+                                  script, err);
+}
+
+enum atl_code ceph_preview_pool(struct ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyPoolRequest *in = op->input;
+    ATL_TRY(plan_pool_destruction(op, &(struct ceph_script){.arena = op->arena}, err));
+    atl_preview_add_named(op->preview, ATL_PREVIEW_LOST, "pool", in->name);
+    return preview_storages(op, in->remove_storages, in->force, err);
+}
+
 enum atl_code ceph_destroy_pool(struct ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__DestroyPoolRequest *in = op->input;
     struct ceph_script script = {.arena = op->arena};
-    ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_POOL_COMMANDS, err));
-    ATL_TRY(ceph_plan_pool_removal(op->state, in->name, !in->has_remove_ecprofile || in->remove_ecprofile,
-                                   &script, err));
+    ATL_TRY(plan_pool_destruction(op, &script, err));
     if (in->remove_storages)
         ATL_TRY(remove_storages(op, in->force, true, err));
     ATL_TRY(ceph_run_commands(op, &script, err));
@@ -280,14 +320,12 @@ static void unmount_storages(struct ceph_op *op)
         }
 }
 
-enum atl_code ceph_destroy_file_system(struct ceph_op *op, struct atl_error *err)
+static enum atl_code plan_file_system_removal(struct ceph_op *op, struct ceph_script *script,
+                                              struct atl_error *err)
 {
     const Atoll__Ceph__V1__DestroyFileSystemRequest *in = op->input;
-    struct ceph_script script = {.arena = op->arena};
-    enum atl_code code = ceph_read_state(&op->ceph, CEPH_FOR_FILE_SYSTEMS, err);
+    ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_FILE_SYSTEMS, err));
     const Atoll__Ceph__V1__FileSystem *found = find_file_system(op, in->name);
-    if (code != ATL_OK)
-        return code;
     if (found == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "file system '%s' does not exist", in->name);
     if (!in->force && has_server(op, "up:active", in->name))
@@ -296,16 +334,35 @@ enum atl_code ceph_destroy_file_system(struct ceph_op *op, struct atl_error *err
                         "force to remove it",
                         in->name);
 
-    CEPH_ADD(&script, "fs fail", {"fs_name", .text = in->name}, CEPH_SURE);
-    CEPH_ADD(&script, "fs rm", {"fs_name", .text = in->name}, CEPH_SURE);
+    CEPH_ADD(script, "fs fail", {"fs_name", .text = in->name}, CEPH_SURE);
+    CEPH_ADD(script, "fs rm", {"fs_name", .text = in->name}, CEPH_SURE);
     for (size_t i = 0; in->remove_pools && i <= found->n_data_pools; i++)
         ATL_TRY(ceph_plan_pool_removal(op->state,
                                        i < found->n_data_pools ? found->data_pools[i] : found->metadata_pool,
-                                       true, &script, err));
+                                       true, script, err));
+    return ATL_OK;
+}
 
+enum atl_code ceph_preview_file_system(struct ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyFileSystemRequest *in = op->input;
+    ATL_TRY(plan_file_system_removal(op, &(struct ceph_script){.arena = op->arena}, err));
+    const Atoll__Ceph__V1__FileSystem *found = find_file_system(op, in->name);
+    atl_preview_add_named(op->preview, ATL_PREVIEW_LOST, "file-system", in->name);
+    for (size_t i = 0; found != NULL && in->remove_pools && i <= found->n_data_pools; i++)
+        atl_preview_add_named(op->preview, ATL_PREVIEW_LOST, "pool",
+                              i < found->n_data_pools ? found->data_pools[i] : found->metadata_pool);
+    return preview_storages(op, true, in->force, err);
+}
+
+enum atl_code ceph_destroy_file_system(struct ceph_op *op, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__DestroyFileSystemRequest *in = op->input;
+    struct ceph_script script = {.arena = op->arena};
+    ATL_TRY(plan_file_system_removal(op, &script, err));
     ATL_TRY(remove_storages(op, in->force, true, err));
     ATL_TRY(remove_storages(op, true, false, err));
-    code = ceph_run_commands(op, &script, err);
+    const enum atl_code code = ceph_run_commands(op, &script, err);
     unmount_storages(op);
     return code;
 }

@@ -272,3 +272,22 @@ enum atl_code ceph_run_task(struct atl_oneshot *call, ceph_op_fn *fn, const void
     ceph_client_done(&op.ceph);
     return code;
 }
+
+enum atl_code ceph_run_preview(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
+                               struct atl_error *err)
+{
+    struct atl_preview preview = {.arena = call->arena};
+    struct ceph_op op = {.preview = &preview,
+                         .arena = call->arena,
+                         .state = &op.ceph.state,
+                         .work = (const void *)call->task_data,
+                         .input = input,
+                         .node = call->node};
+    enum atl_code code = ceph_open(&op.ceph, call, err);
+    if (code == ATL_OK)
+        code = fn(&op, err);
+    ceph_client_done(&op.ceph);
+    call->task_data = NULL;
+    call->output = &atl_preview_answer(&preview)->base;
+    return code;
+}

@@ -3,13 +3,15 @@
 #define CEPH_TASKS_TASK_H
 
 #include "client.h"
+#include "pure/preview.h"
 #include "tree/treelock.h"
 
 #define CEPH_START_TIMEOUT (10 * ATL_MINUTE)
 #define CEPH_REPORT_DELAY  (6 * ATL_SECOND) /* the OSDs report placement groups every five seconds */
 
 struct ceph_op {
-    struct atl_task *task;
+    struct atl_task *task; /* NULL in a preview */
+    struct atl_preview *preview;
     struct atl_bus *bus;
     struct atl_arena *arena;
     struct ceph_client ceph;
@@ -28,6 +30,10 @@ typedef enum atl_code ceph_op_fn(struct ceph_op *op, struct atl_error *err);
 /* Runs the function as the work of a task. */
 ATL_MUST_CHECK enum atl_code ceph_run_task(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
                                            struct atl_error *err);
+
+/* Runs the function to answer a preview. It must only read. */
+ATL_MUST_CHECK enum atl_code ceph_run_preview(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
+                                              struct atl_error *err);
 
 /*
  * Takes the lock, and reads ceph.conf again. Waits while another task changes the monitors or stops a daemon.
@@ -111,5 +117,6 @@ ceph_op_fn ceph_purge, ceph_install, ceph_set_flags, ceph_setup, ceph_create_mon
     ceph_stop_daemons, ceph_restart_daemons, ceph_restart_all, ceph_restart_osds, ceph_create_osd,
     ceph_destroy_osd, ceph_replace_osd, ceph_create_pool, ceph_update_pool, ceph_destroy_pool,
     ceph_create_file_system, ceph_destroy_file_system;
+ceph_op_fn ceph_preview_osd, ceph_preview_pool, ceph_preview_file_system;
 
 #endif

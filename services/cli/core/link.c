@@ -109,8 +109,8 @@ static void consider_options(struct search *search, enum cli_form form)
 /* Scripts had shortened other options before these came: --f stands for --force, and --p for --purge. */
 static bool needs_its_whole_name(const char *name)
 {
-    static const char *const names[] = {"defer",        "for-good",     "former",
-                                        "ignore-owner", "keep-current", "preview"};
+    static const char *const names[] = {"defer",        "for-good",      "former", "ignore-owner",
+                                        "keep-current", "keep-firewall", "preview"};
     for (size_t i = 0; i < ATL_COUNT(names); i++)
         if (strcmp(names[i], name) == 0)
             return true;

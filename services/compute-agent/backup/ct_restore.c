@@ -15,6 +15,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "core/guest/restore.h"
+#include "core/guest/reverts.h"
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
 #include "guest/create.h"
@@ -157,6 +158,8 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     if (op->replaces && !restore.keeps_raw)
         keep_host_settings(op, &doc);
     Atoll__Lxc__V1__Config *config = op->create.config = doc.now->config;
+    if (op->replaces && given.keep_firewall)
+        compute_ct_filter_nets(config, compute_ct_filtered_nets(op->present.now->config));
     if (given.config == NULL || given.config->startup == NULL)
         config->startup = compute_choose_restored_startup(
             op->module->compute, op->request, false, op->replaces ? op->present.now->config->startup : NULL,

@@ -10,6 +10,7 @@
 #include "backup/twins.h"
 #include "backup/vm_backup.h"
 #include "core/guest/restore.h"
+#include "core/guest/reverts.h"
 #include "core/vm/request.h"
 #include "core/vm/restore.h"
 #include "guest/create.h"
@@ -128,6 +129,8 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
     Atoll__Qemu__V1__CreateRequest whole = *op->in;
     whole.config = op->plan.config;
     keep_host_settings(op);
+    if (op->present != NULL && op->in->keep_firewall)
+        compute_vm_filter_nets(whole.config, compute_vm_filtered_nets(op->present));
     ATL_TRY(compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, op->present, whole.config,
                                                err));
     if (op->present == NULL)

@@ -531,6 +531,13 @@ enum atl_code compute_vm_task_restore(struct atl_task *task, struct atl_error *e
 
 /* --- the preview --- */
 
+/* True for a cloud-init drive if the restored file asks its storage for a new one. */
+static bool is_regenerated(const struct atl_buf *file, const char *volid, struct atl_arena *arena)
+{
+    const char *request = atl_arena_format(arena, "%.*s:cloudinit", (int)strcspn(volid, ":"), volid);
+    return strstr(volid, "-cloudinit") != NULL && atl_volid_named(file->data, file->length, request);
+}
+
 /* Leaves out the volumes that a restore in place overwrites, and those that the restored file names. */
 static struct compute_bin_deletion foresee_dropped(struct compute_vm_task *worker,
                                                    const struct compute_file *restored, bool is_in_place)
@@ -547,7 +554,8 @@ static struct compute_bin_deletion foresee_dropped(struct compute_vm_task *worke
     const char **volumes = compute_file_volumes(&worker->file, worker->spec->vmid);
     size_t count = 0;
     for (const char **volid = volumes; *volid != NULL; volid++)
-        if (!atl_volid_named(text.data, text.length, *volid))
+        if (!atl_volid_named(text.data, text.length, *volid) &&
+            !is_regenerated(&text, *volid, &worker->arena))
             volumes[count++] = *volid;
     return (struct compute_bin_deletion){.volumes = volumes, .volume_count = count};
 }

@@ -47,5 +47,6 @@ ATL_MUST_CHECK enum atl_code compute_bin_take_over(struct atl_task *task, const 
 ATL_MUST_CHECK enum atl_code compute_bin_end_return(struct compute_guest_task *guest,
                                                     struct atl_bin_entry *entry, struct atl_error *err);
 atl_task_fn compute_bin_task_keep, compute_bin_task_settle, compute_bin_task_empty, compute_bin_task_restore;
+atl_task_fn compute_bin_preview_empty;
 
 #endif

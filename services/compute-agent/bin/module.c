@@ -121,7 +121,8 @@ static enum atl_code empty_bin(struct compute_agent *compute, struct atl_request
 }
 
 ATL_HANDLERS(bin_v1_Bin, struct compute_agent, .ListEntries_try = list_entries,
-             .Restore_try = compute_bin_restore, .Empty_try = empty_bin, .Keep_try = compute_bin_keep);
+             .Restore_try = compute_bin_restore, .Empty_try = empty_bin, .EmptyPreview_try = empty_bin,
+             .Keep_try = compute_bin_keep);
 
 /* --- entries in transit --- */
 
@@ -225,6 +226,7 @@ static void close_bin(void *self)
 static const struct atl_task_type bin_tasks[] = {{"binrestore", compute_bin_task_restore},
                                                  {"binsettle", compute_bin_task_settle},
                                                  {"binempty", compute_bin_task_empty},
+                                                 {"binempty-preview", compute_bin_preview_empty},
                                                  {"binkeep", compute_bin_task_keep}};
 
 const struct compute_module compute_bin_module = {.name = "bin",

@@ -4,6 +4,7 @@
 #include "bin/bin.h"
 #include "core/bin/belongings.h"
 #include "pure/array.h"
+#include "task/preview.h"
 #include "task/undone.h"
 #include "task/wait.h"
 
@@ -81,6 +82,37 @@ enum atl_code compute_bin_task_keep(struct atl_task *task, struct atl_error *err
 
 /* --- binempty --- */
 
+static void preview_entry(struct atl_preview *preview, const Atoll__Bin__V1__Record *record, bool stays)
+{
+    atl_preview_add(preview, stays ? ATL_PREVIEW_CHANGES : ATL_PREVIEW_LOST,
+                    (struct atl_preview_item){.code = stays ? "bin-entry-stays" : "bin-entry",
+                                              .vmid = record->vmid,
+                                              .name = record->id});
+    for (size_t i = 0; !stays && i < record->n_volume; i++)
+        atl_preview_add_removed(preview,
+                                (struct atl_preview_item){.code = "volume",
+                                                          .vmid = record->vmid,
+                                                          .volid = record->volume[i]->volid,
+                                                          .size_bytes = record->volume[i]->used_bytes});
+}
+
+static enum atl_code mark_entry(struct atl_task *task, struct atl_bus *bus, struct atl_bin_entry *entry,
+                                const char *obstacle, struct atl_error *err)
+{
+    if (atl_task_preview(task) != NULL) {
+        preview_entry(atl_task_preview(task), entry->record, obstacle != NULL);
+        return ATL_OK;
+    }
+    if (obstacle != NULL) {
+        atl_task_warn_undone(task, "entry %s stays: %s", entry->record->id, obstacle);
+        return ATL_OK;
+    }
+    atl_bin_set_state(entry->record, ATL_BIN_REMOVING);
+    ATL_TRY(atl_bin_write_wait(bus, entry, err));
+    atl_task_log(task, "removing entry %s", entry->record->id);
+    return ATL_OK;
+}
+
 /* A template waits for its linked clones, which may come later in the list. */
 static enum atl_code mark_entries(struct atl_task *task, struct atl_bus *bus,
                                   const Atoll__Bin__V1__Work *spec, struct atl_error *err)
@@ -104,13 +136,7 @@ static enum atl_code mark_entries(struct atl_task *task, struct atl_bus *bus,
                                  : NULL;
         if (reason != NULL && spec->n_entry == 1)
             return atl_fail(err, ATL_E_STATE, NULL, "entry %s stays: %s", spec->entry[i], reason);
-        if (reason != NULL) {
-            atl_task_warn_undone(task, "entry %s stays: %s", spec->entry[i], reason);
-            continue;
-        }
-        atl_bin_set_state(entry->record, ATL_BIN_REMOVING);
-        ATL_TRY(atl_bin_write_wait(bus, entry, err));
-        atl_task_log(task, "removing entry %s", spec->entry[i]);
+        ATL_TRY(mark_entry(task, bus, entry, reason, err));
     }
     return ATL_OK;
 }
@@ -145,4 +171,13 @@ enum atl_code compute_bin_task_empty(struct atl_task *task, struct atl_error *er
             task, "the volumes of %zu entries still exist; their nodes remove them as soon as they can",
             left);
     return ATL_OK;
+}
+
+enum atl_code compute_bin_preview_empty(struct atl_task *task, struct atl_error *err)
+{
+    const Atoll__Bin__V1__Work *spec = NULL;
+    struct atl_bus *bus = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__bin__v1__work, &spec, err));
+    ATL_TRY(atl_task_bus(task, &bus, err));
+    return mark_entries(task, bus, spec, err);
 }

@@ -568,7 +568,7 @@ ATL_HANDLERS(lxc_v1_Lxc, struct compute_ct_module, .List_try = compute_ct_rpc_li
              .MigratePrecondition = migrate_precondition, .GetInterfaces_try = compute_ct_rpc_get_interfaces,
              .CheckStart_try = compute_ct_rpc_check_start, .CreatePreview = compute_ct_rpc_create,
              .DeletePreview_try = compute_ct_rpc_delete, .StopPreview = compute_ct_rpc_stop,
-             .ShutdownPreview = compute_ct_rpc_shutdown);
+             .ShutdownPreview = compute_ct_rpc_shutdown, .UpdateConfigPreview = compute_ct_rpc_update_config);
 
 static void serve_methods(struct compute_ct_module *module)
 {

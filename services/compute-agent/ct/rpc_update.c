@@ -7,6 +7,7 @@
 
 #include "atoll/bin/v1/bin.atl.h"
 #include "atoll/bin/v1/record.msg.h"
+#include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "atoll/task/v1/common.msg.h"
@@ -26,6 +27,7 @@
 #include "node/push.h"
 #include "pure/cluster_options.h"
 #include "pure/tags.h"
+#include "task/preview.h"
 #include "task/request.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
@@ -452,9 +454,22 @@ static enum atl_code check_privileges(struct update_op *update_op)
                                   &update_op->error);
 }
 
+static void reply_with_change_preview(const struct update_op *update_op)
+{
+    struct atl_arena *arena = atl_request_arena(update_op->request);
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(update_op->module, update_op->in->vmid, arena);
+    for (size_t i = 0; i < update_op->change.freed_count; i++)
+        pb_lxc_task_spec_add_dropped(spec, arena, NULL, update_op->change.freed[i]);
+    compute_task_reply(update_op->module->compute, update_op->request, "vzconfig", "", &spec->base);
+}
+
 static void on_hookscript_found(void *user)
 {
-    next_volume(user);
+    struct update_op *update_op = user;
+    if (atl_request_is_preview(update_op->request))
+        reply_with_change_preview(update_op);
+    else
+        next_volume(update_op);
 }
 
 void compute_ct_rpc_update_config(struct compute_ct_module *module, struct atl_request *request,

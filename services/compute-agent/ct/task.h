@@ -102,7 +102,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worke
                                                    const struct compute_ct_mount *mount,
                                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-enum { COMPUTE_CT_TASKS = 22 };
+enum { COMPUTE_CT_TASKS = 23 };
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
@@ -136,6 +136,7 @@ void compute_ct_use_copy(struct compute_ct_task *worker, const char *volume, con
  */
 void compute_ct_settle_pending(struct compute_ct_task *worker);
 
-atl_task_fn compute_ct_preview_destroy, compute_ct_preview_delete_snapshot, compute_ct_preview_roll_back;
+atl_task_fn compute_ct_preview_config, compute_ct_preview_destroy, compute_ct_preview_delete_snapshot,
+    compute_ct_preview_roll_back;
 
 #endif

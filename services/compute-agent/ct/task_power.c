@@ -172,6 +172,7 @@ const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzdelsnapshot", compute_ct_task_delete_snapshot},
     {"vzrollback", compute_ct_task_roll_back},
     {"vzdestroy-preview", compute_ct_preview_destroy},
+    {"vzconfig-preview", compute_ct_preview_config},
     {"vzdelsnapshot-preview", compute_ct_preview_delete_snapshot},
     {"vzrollback-preview", compute_ct_preview_roll_back},
     {"vztemplate", compute_ct_task_template},

@@ -165,3 +165,15 @@ enum atl_code compute_ct_preview_destroy(struct atl_task *task, struct atl_error
         compute_preview_add_change(&worker.guest, "leaves-ha");
     return compute_guest_preview_jobs(task, worker.vmid, worker.spec->purge_jobs, err);
 }
+
+enum atl_code compute_ct_preview_config(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
+    ATL_TRY(compute_ct_read_config(&worker, err));
+    const struct compute_preview_loss loss = {
+        .deletion = {.volumes = (const char *const *)worker.spec->dropped,
+                     .volume_count = worker.spec->n_dropped},
+        .runs = compute_ct_task_is_running(&worker, worker.vmid)};
+    return compute_preview_add_drop(&worker.guest, &loss, err);
+}

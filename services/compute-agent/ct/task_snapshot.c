@@ -4,6 +4,7 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/ct/slots.h"
+#include "core/guest/reverts.h"
 #include "ct/journal.h"
 #include "guest/keep_current.h"
 #include "io/loop.h"
@@ -139,7 +140,10 @@ static void remove_section(struct compute_op *op)
 static void roll_back_file(struct compute_op *op)
 {
     struct compute_ct_task *worker = op->worker;
+    const uint64_t filtered =
+        worker->spec->keeps_firewall ? compute_ct_filtered_nets(worker->doc.now->config) : 0;
     compute_ct_roll_back(&worker->doc, op->snapname);
+    compute_ct_filter_nets(worker->doc.now->config, filtered);
 }
 
 const struct compute_snapshot_hooks compute_ct_snapshot_hooks = {.check = check_snapshot,

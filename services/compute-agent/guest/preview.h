@@ -37,6 +37,11 @@ ATL_MUST_CHECK enum atl_code compute_preview_add_restore(struct compute_guest_ta
                                                          const char *rules, bool starts,
                                                          struct atl_error *err);
 
+/* The same for volumes that a guest loses by a change of its settings. deletion: has only the volumes. */
+ATL_MUST_CHECK enum atl_code compute_preview_add_drop(struct compute_guest_task *guest,
+                                                      const struct compute_preview_loss *loss,
+                                                      struct atl_error *err);
+
 /* --- the search in backups (task_preview_backups.c) --- */
 
 struct compute_saved_guest {

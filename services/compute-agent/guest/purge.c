@@ -36,13 +36,20 @@ enum atl_code compute_guest_preview_jobs(struct atl_task *task, uint32_t vmid, b
 {
     struct atl_preview *preview = atl_task_preview(task);
     struct atl_users jobs = {0};
-    const enum atl_code code = find_users(task, "jobs.cfg", vmid, preview->arena, &jobs);
+    struct atl_users replications = {0};
+    enum atl_code code = find_users(task, "jobs.cfg", vmid, preview->arena, &jobs);
+    if (code == ATL_OK)
+        code = find_users(task, "replication.cfg", vmid, preview->arena, &replications);
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "cannot read jobs.cfg");
+        return atl_fail(err, code, NULL, "cannot read the jobs");
     if (jobs.count > 0)
         atl_preview_add(preview, ATL_PREVIEW_CHANGES,
                         (struct atl_preview_item){
                             .code = purges ? "leaves-job" : "stays-in-job", .vmid = vmid, .name = jobs.text});
+    if (replications.count > 0)
+        atl_preview_add(
+            preview, ATL_PREVIEW_CHANGES,
+            (struct atl_preview_item){.code = "replicas", .vmid = vmid, .name = replications.text});
     return ATL_OK;
 }
 

@@ -134,6 +134,25 @@ enum atl_code compute_preview_add_loss(struct compute_guest_task *guest,
     return ATL_OK;
 }
 
+enum atl_code compute_preview_add_drop(struct compute_guest_task *guest,
+                                       const struct compute_preview_loss *loss, struct atl_error *err)
+{
+    struct foreseen_loss seen = {.guest = guest, .loss = loss};
+    if (loss->deletion.volume_count == 0)
+        return ATL_OK;
+    ATL_TRY(compute_bin_foresee(guest, &loss->deletion, &seen.verdict, err));
+    if (seen.verdict.fate != ATL_BIN_IS_OFF) /* the entry of a volume has no file of the guest */
+        seen.verdict.fate = ATL_BIN_IS_KEPT;
+    const enum atl_bin_fate data = fate_of_data(&seen);
+    if (data != ATL_BIN_IS_KEPT)
+        seen.saved = compute_preview_search_backups(guest, seen.verdict.volids, seen.verdict.count);
+    if (loses_newer_data(&seen))
+        add_with_fate(&seen, (struct atl_preview_item){.code = "state"}, data, 0);
+    for (size_t i = 0; i < seen.verdict.count; i++)
+        add_foreseen_volume(&seen, i);
+    return ATL_OK;
+}
+
 enum atl_code compute_preview_add_restore(struct compute_guest_task *guest,
                                           const struct compute_preview_loss *loss,
                                           const struct compute_reverts *reverts, const char *rules,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "guest/preview.h"
 #include "pure/codec.h"
 #include "pure/json_write.h"
 #include "pure/pack.h"
@@ -112,6 +113,10 @@ void compute_query_begin(struct compute_vm_module *qemu, struct atl_request *req
     struct atl_error error = {0};
     if (check_guest(qemu, request, vmid, !type->is_monitor, &error) != ATL_OK) {
         atl_request_fail(request, &error, NULL);
+        return;
+    }
+    if (atl_request_is_preview(request)) { /* only the shutdown has one */
+        compute_preview_reply_stop(qemu->compute, request, &compute_vm_kind, vmid);
         return;
     }
     struct compute_query *query = atl_new0(struct compute_query);

@@ -464,7 +464,8 @@ ATL_HANDLERS(qemu_v1_Qemu, struct compute_vm_module, .List = compute_vm_list, .C
              .Monitor_try = compute_vm_monitor, .CheckStart_try = handle_check_start,
              .EnrollEfiKeys_try = handle_efi_keys, .CreatePreview = compute_vm_create,
              .DeletePreview = compute_vm_delete, .StopPreview = handle_stop,
-             .ShutdownPreview = handle_shutdown);
+             .ShutdownPreview = handle_shutdown, .UpdateConfigPreview = compute_vm_update,
+             .UpdateConfigTaskPreview = compute_vm_update_task, .AgentShutdownPreview_any = compute_vm_agent);
 
 void compute_vm_rpc_serve(struct compute_vm_module *qemu)
 {

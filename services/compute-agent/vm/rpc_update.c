@@ -18,6 +18,7 @@
 #include "node/barrier.h"
 #include "pure/tags.h"
 #include "pure/volid.h"
+#include "task/preview.h"
 #include "tree/treelock.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
@@ -244,7 +245,7 @@ static void start_worker(const struct update *update)
 {
     Atoll__Qemu__V1__Work *spec = build_spec(update);
     const char *id = atl_arena_format(atl_request_arena(update->request), "%" PRIu32, update->vmid);
-    if (update->as_task && update->delay == 0)
+    if (atl_request_is_preview(update->request) || (update->as_task && update->delay == 0))
         compute_task_reply(update->qemu->compute, update->request, "qmconfig", id, &spec->base);
     else
         compute_vm_start_task_and_wait(update->qemu, update->request, spec, update->delay);
@@ -371,7 +372,8 @@ static void check_and_change(void *user)
         return;
     }
     warn_about_change(update, &file);
-    update->by_worker = update->as_task || needs_worker(update, &plan);
+    update->by_worker =
+        update->as_task || atl_request_is_preview(update->request) || needs_worker(update, &plan);
     struct compute_file before = {0};
     bool is_read = compute_vm_load_config(update->qemu, update->vmid, arena, &before, &text, NULL) == ATL_OK;
     compute_vm_look_up_changed_volumes(update->qemu, update->request, is_read ? before.main->config : NULL,

@@ -249,6 +249,6 @@ atl_task_fn compute_vm_task_create, compute_vm_task_config, compute_vm_task_dest
 
 /* Cuts the power of a running guest, with its hooks, and releases its volumes (task_power.c). */
 ATL_MUST_CHECK enum atl_code compute_vm_stop_guest(struct compute_vm_task *worker, struct atl_error *err);
-atl_task_fn compute_vm_preview_destroy;
+atl_task_fn compute_vm_preview_destroy, compute_vm_preview_config;
 
 #endif

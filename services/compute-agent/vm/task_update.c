@@ -9,6 +9,7 @@
 #include "core/vm/disks.h"
 #include "core/vm/request.h"
 #include "guest/crash.h"
+#include "guest/preview.h"
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "pure/array.h"
@@ -605,6 +606,37 @@ static enum atl_code settle_volumes(struct compute_vm_task *worker, struct atl_e
     return is_changed ? compute_vm_write_config(worker, err) : code;
 }
 
+static struct compute_change requested_change(const Atoll__Qemu__V1__Work *spec, enum compute_state state)
+{
+    return (struct compute_change){.vmid = spec->vmid,
+                                   .set = spec->config,
+                                   .remove = spec->remove,
+                                   .revert = spec->revert,
+                                   .cold = spec->defer,
+                                   .lock = spec->lock,
+                                   .running = state != COMPUTE_STOPPED,
+                                   .regenerate = spec->regenerate,
+                                   .force = spec->has_force && spec->force};
+}
+
+/* It assumes that the running guest releases each device. */
+enum atl_code compute_vm_preview_config(struct atl_task *task, struct atl_error *err)
+{
+    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
+    struct compute_update_plan plan = {0};
+    enum compute_state state = COMPUTE_STOPPED;
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
+    ATL_TRY(compute_vm_lock_for_change(&worker, err));
+    ATL_TRY(worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err));
+    struct compute_change change = requested_change(worker.spec, state);
+    if (change.running)
+        ATL_TRY(read_domain(&worker, &change.domain, err));
+    ATL_TRY(update_file(&worker, &change, &plan, err));
+    const struct compute_preview_loss loss = {
+        .deletion = {.volumes = plan.freed, .volume_count = plan.freed_count}, .runs = change.running};
+    return compute_preview_add_drop(&worker.guest, &loss, err);
+}
+
 enum atl_code compute_vm_task_config(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
@@ -624,15 +656,7 @@ enum atl_code compute_vm_task_config(struct atl_task *task, struct atl_error *er
     if (code == ATL_OK)
         code = worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err);
     if (code == ATL_OK) {
-        struct compute_change change = {.vmid = worker.spec->vmid,
-                                        .set = worker.spec->config,
-                                        .remove = worker.spec->remove,
-                                        .revert = worker.spec->revert,
-                                        .cold = worker.spec->defer,
-                                        .lock = worker.spec->lock,
-                                        .running = state != COMPUTE_STOPPED,
-                                        .regenerate = worker.spec->regenerate,
-                                        .force = worker.spec->has_force && worker.spec->force};
+        struct compute_change change = requested_change(worker.spec, state);
         code = apply_change(&worker, &change, &created, err);
     }
     if (code != ATL_OK && !created.in_use)

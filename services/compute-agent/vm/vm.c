@@ -526,13 +526,21 @@ static void task_changed(void *self, const struct atl_task_info *info)
 }
 
 static const struct atl_task_type task_types[] = {
-    {"qmstopped", compute_vm_task_stopped},  {"qmstart", compute_vm_task_start},
-    {"qmstop", compute_vm_task_stop},        {"qmshutdown", compute_vm_task_shutdown},
-    {"qmreboot", compute_vm_task_reboot},    {"qmreset", compute_vm_task_reset},
-    {"qmpause", compute_vm_task_suspend},    {"qmresume", compute_vm_task_resume},
-    {"qmcreate", compute_vm_task_create},    {"qmconfig", compute_vm_task_config},
-    {"qmdestroy", compute_vm_task_destroy},  {"qmdestroy-preview", compute_vm_preview_destroy},
-    {"qmcheck", compute_vm_task_check},      {"qmusb", compute_vm_task_usb},
+    {"qmstopped", compute_vm_task_stopped},
+    {"qmstart", compute_vm_task_start},
+    {"qmstop", compute_vm_task_stop},
+    {"qmshutdown", compute_vm_task_shutdown},
+    {"qmreboot", compute_vm_task_reboot},
+    {"qmreset", compute_vm_task_reset},
+    {"qmpause", compute_vm_task_suspend},
+    {"qmresume", compute_vm_task_resume},
+    {"qmcreate", compute_vm_task_create},
+    {"qmconfig", compute_vm_task_config},
+    {"qmdestroy", compute_vm_task_destroy},
+    {"qmdestroy-preview", compute_vm_preview_destroy},
+    {"qmconfig-preview", compute_vm_preview_config},
+    {"qmcheck", compute_vm_task_check},
+    {"qmusb", compute_vm_task_usb},
     {"qmefikeys", compute_vm_task_efi_keys},
 };
 

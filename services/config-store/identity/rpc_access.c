@@ -258,14 +258,15 @@ ATL_HANDLERS(access_v1_Access, struct config_service, .CheckTicket = handle_chec
              .UpdateAcl_try = handle_update_acl, .ListUsers = config_handle_list_users,
              .CreateUser_try = config_handle_create_user, .GetUser_try = config_handle_get_user,
              .UpdateUser = config_handle_update_user, .DeleteUser_try = config_handle_delete_user,
-             .ListTokens_try = config_handle_list_tokens, .GetToken = config_handle_get_token,
-             .CreateToken = config_handle_create_token, .UpdateToken = config_handle_update_token,
-             .DeleteToken = config_handle_delete_token, .ChangePassword_try = config_handle_change_password,
-             .GetDomain_try = config_handle_get_domain, .ListGroups = config_handle_list_groups,
-             .CreateGroup = config_handle_create_group, .GetGroup = config_handle_get_group,
-             .UpdateGroup = config_handle_update_group, .DeleteGroup = config_handle_delete_group,
-             .CreateRole = config_handle_create_role, .GetRole = config_handle_get_role,
-             .UpdateRole = config_handle_update_role, .DeleteRole = config_handle_delete_role);
+             .DeleteUserPreview_try = config_handle_delete_user, .ListTokens_try = config_handle_list_tokens,
+             .GetToken = config_handle_get_token, .CreateToken = config_handle_create_token,
+             .UpdateToken = config_handle_update_token, .DeleteToken = config_handle_delete_token,
+             .ChangePassword_try = config_handle_change_password, .GetDomain_try = config_handle_get_domain,
+             .ListGroups = config_handle_list_groups, .CreateGroup = config_handle_create_group,
+             .GetGroup = config_handle_get_group, .UpdateGroup = config_handle_update_group,
+             .DeleteGroup = config_handle_delete_group, .CreateRole = config_handle_create_role,
+             .GetRole = config_handle_get_role, .UpdateRole = config_handle_update_role,
+             .DeleteRole = config_handle_delete_role);
 
 void config_serve_access(struct config_service *config)
 {

@@ -242,7 +242,8 @@ static void handle_delete(struct config_service *config, struct atl_request *req
 }
 
 ATL_HANDLERS(access_v1_Realms, struct config_service, .CreateDomain = handle_create,
-             .UpdateDomain = handle_update, .DeleteDomain = handle_delete, .TestDomain_try = handle_test,
+             .UpdateDomain = handle_update, .DeleteDomain = handle_delete,
+             .DeleteDomainPreview = handle_delete, .TestDomain_try = handle_test,
              .SyncDomain_try = config_handle_sync, .PreviewSync_try = config_handle_preview_sync,
              .ApplySync = config_handle_apply_sync, .ListSyncJobs_any = config_handle_sync_jobs,
              .GetSyncJob_any = config_handle_sync_jobs, .CreateSyncJob_any = config_handle_sync_jobs,

@@ -5,6 +5,7 @@
 
 #include "core/identity/rights.h"
 #include "core/identity/secrets.h"
+#include "core/tree/foreseen.h"
 #include "core/tree/removed.h"
 #include "pure/array.h"
 
@@ -228,6 +229,12 @@ void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void
         return;
     }
 
+    if (atl_rpc_is_preview(atl_request_rpc(edit->request))) {
+        edit->notes = (struct atl_list){0};
+        edit->reply = &config_removal_preview(&removal)->base;
+        config_retry_finish(&edit->retry, &result);
+        return;
+    }
     edit->notes = removal.notes;
     config_retry_submit(&edit->retry,
                         &(const struct config_txn){.ops = removal.ops, .op_count = removal.op_count});

@@ -72,7 +72,7 @@ void config_edit_file(struct config_edit *edit, const char *path, struct atl_buf
 void config_edit_delete(struct config_edit *edit, const char *path);
 /* Commits. Calls fn once, with the result of the last attempt. */
 void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void *user);
-/* Commits, and answers the request with `Nothing` or the error. */
+/* Commits, and answers the request with `Nothing` or the error. A preview gets what the edit would remove. */
 void config_edit_finish(struct config_edit *edit);
 /* Commits, and answers with the error or the reply, which must live as long as the request. */
 void config_edit_reply(struct config_edit *edit, const ProtobufCMessage *reply);

@@ -9,6 +9,7 @@
 #include "atoll/store/v1/status.msg.h"
 #include "bus/handlers.h"
 #include "core/tree/faults.h"
+#include "core/tree/foreseen.h"
 #include "core/tree/guest_identities.h"
 #include "core/tree/pool_names.h"
 #include "ha/paths.h"
@@ -139,16 +140,9 @@ static void on_change(const char *path, const struct config_file *file, void *us
 
 static void update_owners(struct config_view *view)
 {
-    static const char *const prefixes[] = {ATL_GUEST_OWNER_PREFIXES};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_guest_owners owners = {.arena = &arena};
     const struct config_tree *tree = config_store_ahead(view->config->store);
-    for (size_t i = 0; i < ATL_COUNT(prefixes); i++)
-        for (size_t at = config_tree_seek(tree, prefixes[i]);
-             at < tree->count && atl_text_begins(tree->files[at]->path, prefixes[i]); at++)
-            atl_guest_owners_add(&owners, tree->files[at]->path, tree->files[at]->bytes,
-                                 tree->files[at]->size);
-
+    const struct atl_guest_owners owners = config_tree_read_owners(tree, &arena);
     view->has_owners = owners.members.count + owners.plans.count > 0;
     for (size_t i = 0; i < tree->guest_count; i++)
         if (config_status_owner(view->status, &tree->guests[i], &owners))

@@ -67,6 +67,11 @@ static enum atl_code add_members(struct atl_oneshot *call, const struct fleet *f
             continue;
         if (!fleet_keeps_in_bin(fleet->settings, member->record))
             add_throwaway(member, preview);
+        else if (member->record->is_base) /* its node refuses it until its linked clones are gone */
+            atl_preview_add(preview, ATL_PREVIEW_CHANGES,
+                            (struct atl_preview_item){.code = "template",
+                                                      .vmid = member->record->vmid,
+                                                      .name = member->record->name});
         else if (presence == FLEET_UNKNOWN)
             return atl_fail(err, ATL_E_UNKNOWN, NULL,
                             "cannot tell what becomes of %s: its node does not answer", member->record->name);

@@ -661,10 +661,11 @@ static void rpc_delete_volume(struct storage_agent *agent, struct atl_request *r
 
 ATL_HANDLERS(storage_v1_Storage, struct storage_agent, .List = storage_rpc_list, .Create = storage_rpc_create,
              .Get = storage_rpc_get, .Update = storage_rpc_update, .Delete = storage_rpc_delete,
-             .ListOnNode = rpc_list_on_node, .GetStatus = rpc_get_status, .ListContent = rpc_list_content,
-             .Allocate = rpc_allocate, .GetVolume = rpc_get_volume, .UpdateVolume = rpc_update_volume,
-             .DeleteVolume = rpc_delete_volume, .DeleteVolumePreview = rpc_delete_volume,
-             .CopyContent = storage_rpc_copy_volume, .Upload = storage_rpc_upload);
+             .DeletePreview = storage_rpc_delete, .ListOnNode = rpc_list_on_node, .GetStatus = rpc_get_status,
+             .ListContent = rpc_list_content, .Allocate = rpc_allocate, .GetVolume = rpc_get_volume,
+             .UpdateVolume = rpc_update_volume, .DeleteVolume = rpc_delete_volume,
+             .DeleteVolumePreview = rpc_delete_volume, .CopyContent = storage_rpc_copy_volume,
+             .Upload = storage_rpc_upload);
 
 ATL_HANDLERS(storage_v1_UploadStream, struct storage_agent, .Open = storage_rpc_upload_open,
              .Cancel = storage_rpc_upload_cancel);

@@ -188,6 +188,38 @@ void storage_place_plan_removal(const struct storage_place *place, const struct 
     pb_storage_delete_request_set_storage(work->remove, place->name);
 }
 
+static void describe_removed_place(const Atoll__Disk__V1__Job *job, struct atl_preview *preview)
+{
+    if (is_equal(job->action, "zfsremove"))
+        atl_preview_add_named(preview, ATL_PREVIEW_LOST, "pool", job->name);
+    if (is_equal(job->action, "dirremove") && job->wipes)
+        atl_preview_add_named(preview, ATL_PREVIEW_LOST, "folder", job->name);
+    if (is_equal(job->action, "dirremove") && !job->wipes)
+        atl_preview_add_named(preview, ATL_PREVIEW_CHANGES, "folder-unmounted", job->name);
+    if (is_equal(job->action, "lvmthinremove"))
+        atl_preview_add_named(preview, ATL_PREVIEW_CHANGES, "empty-thin-pool", job->name);
+    if (is_equal(job->action, "lvmremove") || (job->volume_group != NULL && job->wipes))
+        atl_preview_add_named(preview, ATL_PREVIEW_CHANGES, "empty-group", job->volume_group ?: job->name);
+}
+
+void storage_disks_describe(const Atoll__Disk__V1__Work *work, struct atl_preview *preview)
+{
+    describe_removed_place(work->job, preview);
+    for (size_t i = 0; i < work->n_disks; i++) {
+        const Atoll__Disk__V1__Disk *disk = work->disks[i];
+        for (size_t k = 0; is_equal(work->job->action, "wipedisk") && k < disk->n_contents; k++)
+            atl_preview_add_removed(preview, (struct atl_preview_item){.code = "device-content",
+                                                                       .name = disk->devpath,
+                                                                       .before = disk->contents[k]});
+        atl_preview_add(preview, ATL_PREVIEW_CHANGES,
+                        (struct atl_preview_item){
+                            .code = "device-wiped", .name = disk->devpath, .size_bytes = disk->size});
+    }
+    if (work->remove != NULL || work->update != NULL)
+        atl_preview_add_named(preview, ATL_PREVIEW_CHANGES,
+                              work->remove != NULL ? "storage" : "storage-leaves-node", work->job->name);
+}
+
 char *storage_pool_tree(const Atoll__Disk__V1__PoolStatus *pool, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};

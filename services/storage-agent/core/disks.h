@@ -6,6 +6,7 @@
 #include "atoll/disk/v1/job.msg.h"
 #include "core/uses.h"
 #include "pure/acl.h"
+#include "pure/preview.h"
 
 /* A folder, volume group or pool, by the type of its storage. */
 struct storage_place {
@@ -34,5 +35,8 @@ void storage_place_plan_removal(const struct storage_place *place, const struct 
 
 /* Returns the members as a JSON array, in which each has its `children`. */
 char *storage_pool_tree(const Atoll__Disk__V1__PoolStatus *pool, struct atl_arena *arena);
+
+/* Tells a preview what a wipe or a removal does. `work` has the disks that the worker's check has named. */
+void storage_disks_describe(const Atoll__Disk__V1__Work *work, struct atl_preview *preview);
 
 #endif

@@ -50,7 +50,7 @@ ATL_MUST_CHECK enum atl_code storage_disks_add_users(struct storage_job *job,
                                                      const struct storage_place *removed);
 
 /* The type of the task is the action of its job. */
-atl_task_fn storage_disks_task;
+atl_task_fn storage_disks_task, storage_disks_preview;
 
 /* schedule.c. Starts the scrubs that are due. */
 void storage_disks_start_scrubs(void *agent);

@@ -205,7 +205,11 @@ ATL_HANDLERS(disk_v1_Disks, struct storage_agent, .List = handle_list, .GetSmart
              .CreatePool = storage_rpc_create_pool, .GetPool = handle_pool, .UpdatePool = handle_schedule,
              .RemovePool = storage_rpc_remove_pool, .Scrub = storage_rpc_scrub,
              .Replace = storage_rpc_replace_member, .Attach = storage_rpc_attach_member,
-             .Extend = storage_rpc_extend_pool, .GetArc = handle_report, .SetArc = handle_set_arc);
+             .Extend = storage_rpc_extend_pool, .GetArc = handle_report, .SetArc = handle_set_arc,
+             .WipePreview = storage_rpc_wipe_disk, .RemoveFolderPreview = storage_rpc_remove_folder,
+             .RemoveGroupPreview = storage_rpc_remove_group,
+             .RemoveThinPoolPreview = storage_rpc_remove_thin_pool,
+             .RemovePoolPreview = storage_rpc_remove_pool);
 
 void storage_serve_disks(struct storage_agent *agent)
 {

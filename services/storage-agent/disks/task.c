@@ -1,4 +1,4 @@
-/* The tasks that change disks. */
+/* The tasks that change disks, and their previews. */
 #include <string.h>
 
 #include "atoll/storage/v1/storage.atl.h"
@@ -6,6 +6,7 @@
 #include "disks/disks.h"
 #include "io/wait.h"
 #include "pure/foreign.h"
+#include "task/preview.h"
 #include "worker/worker.h"
 
 #define POLL_PERIOD (2 * ATL_SECOND)
@@ -119,4 +120,15 @@ enum atl_code storage_disks_task(struct atl_task *task, struct atl_error *err)
         atl_task_warn(task, "%s", report->warning);
     return scrubs || work->job->member != NULL ? follow_pool(task, work->job->name, err)
                                                : change_storage(task, work, &arena, err);
+}
+
+enum atl_code storage_disks_preview(struct atl_task *task, struct atl_error *err)
+{
+    struct atl_preview *preview = atl_task_preview(task);
+    const Atoll__Disk__V1__Work *work = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__disk__v1__work, &work, err));
+    if (work->remove != NULL)
+        ATL_TRY(check_removal(task, work->remove, preview->arena, err));
+    storage_disks_describe(work, preview);
+    return ATL_OK;
 }

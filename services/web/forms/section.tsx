@@ -1,7 +1,7 @@
 // A collection of the API as a list with a side panel. Its forms follow from the schema.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { describeError, request } from '../app/api';
+import { request } from '../app/api';
 import { lacks } from '../app/rights';
 import { query, setQuery } from '../app/router';
 import { useLoad } from '../app/use-api';
@@ -57,8 +57,8 @@ interface Removal extends Partial<Question> {
     call?: () => Promise<unknown>;
     /** Labels a box that sends the parameter `force`. */
     force?: string;
-    /** Tries the deletion without effect. The question then shows why it would be refused. */
-    dryRun?: () => Promise<unknown>;
+    /** The method has a preview, which fills the question. */
+    previewed?: boolean;
 }
 
 export interface SectionProps {
@@ -199,7 +199,6 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
         const question = {
             title: t('deleteQuestion', { name }),
             verb: common('delete'),
-            text: await own?.dryRun?.().then(() => undefined, describeError),
             lost: [t('itsSettings')],
             fields: own?.force && (
                 <label class="check">
@@ -207,7 +206,11 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
                 </label>
             ),
         };
-        const answer = await ask({ ...question, ...own });
+        const options = own?.force ? [{ name: 'force', label: own.force }] : [];
+        const preview =
+            own?.previewed &&
+            (await import('../ui/preview')).previewedRequest(method, addressOf(section, row), name, options);
+        const answer = await ask({ ...question, ...own, ...preview });
         if (!answer) return;
         const force = answer.has('force') ? { force: true } : {};
         closePanel();

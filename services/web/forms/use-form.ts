@@ -7,7 +7,7 @@ import { notifyDone, waitForTask } from '../app/tasks';
 import { badNumbers, changes, filled, opposite, overtaken, restoring } from '../core/form-request';
 import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
-import { confirm, type Question } from '../ui/dialog';
+import { ask, type Question } from '../ui/dialog';
 import type { NoteProps } from '../ui/note';
 import { notifyError } from '../ui/notices';
 import { t as common } from '../texts/common';
@@ -79,7 +79,7 @@ export interface FormSpec {
     errorsAt?: Record<string, string>;
     /** Returns the inputs that these values need, although the method does not. */
     needed?: (values: Values) => string[];
-    /** Asks before the form sends a request that loses something. */
+    /** Asks before the form sends a request that loses something. The boxes of a preview add parameters. */
     question?: (params: Values) => Question | undefined;
     /** Replaces the plain call of the method. */
     send?: (params: Values, values: Values) => Promise<unknown>;
@@ -273,11 +273,13 @@ export function useForm(spec: FormSpec): FormState {
         if (current && spec.reread && !hasChanges(spec, params) && !spec.followUp?.(values))
             return spec.onDone?.(null, params);
         const question = spec.question?.(params);
-        if (question && !(await confirm(question))) return;
+        const agreed = question && (await ask(question));
+        if (agreed === null) return;
+        const chosen = agreed && question.live ? (Object.fromEntries(agreed) as Values) : {};
         setBusy(true);
         setAnswer(undefined);
         try {
-            await finish(await sendAll(spec, params, values));
+            await finish(await sendAll(spec, { ...params, ...chosen }, values));
             setProblem(undefined);
         } catch (error) {
             if (!shown.current) notifyError(error, spec.title);

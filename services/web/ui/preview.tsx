@@ -2,7 +2,7 @@
 import { signal, type Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { ApiError, describeError } from '../app/api';
+import { ApiError, describeError, request } from '../app/api';
 import { say } from '../app/messages';
 import { runEach } from '../core/bulk';
 import type { Params } from '../core/request';
@@ -19,6 +19,8 @@ export interface PreviewedOption {
     name: string;
     label: string;
     checked?: boolean;
+    /** The box appears only once a preview has had a change with this code. */
+    against?: string;
 }
 
 export interface Previewed {
@@ -39,6 +41,7 @@ function describe(item: PreviewItem, withId: boolean): string {
     const { code, source, cause, vmid, size, time, until } = item;
     const values = {
         name: item.name ?? '',
+        vmid: vmid ?? '',
         volid: item.volid ?? '',
         before: item.before ?? t('unset'),
         after: item.after ?? t('unset'),
@@ -66,7 +69,7 @@ function lacksPreview(error: unknown): boolean {
 async function readQuestion(
     { calls, name, hasOthers }: Previewed,
     params: Params,
-): Promise<Partial<Question>> {
+): Promise<Partial<Question> & { codes: string[] }> {
     const previews: Preview[] = [];
     const failures = await runEach([...calls.entries()], CALLS_AT_ONCE, async ([index, call]) => {
         previews[index] = (await call({ ...params, preview: 1 })) as Preview;
@@ -90,6 +93,7 @@ async function readQuestion(
         items(part).map((item) => describe(item, calls.length > 1 || ids.size > 1));
     const lost = [...new Set(unknown), ...lines('lost')];
     return {
+        codes: previews.flatMap(({ changes = [] }) => changes.map(({ code = '' }) => code)),
         refusals: shorten(refusals),
         lost: shorten(lost),
         recoverable: shorten(lines('recoverable')),
@@ -100,7 +104,8 @@ async function readQuestion(
 }
 
 function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Question>> }) {
-    const { options = [], fields } = spec;
+    const [seen, setSeen] = useState<string[]>([]);
+    const options = spec.options?.filter(({ against }) => !against || seen.includes(against)) ?? [];
     const [chosen, setChosen] = useState(() =>
         options.filter(({ checked }) => checked).map(({ name }) => name),
     );
@@ -114,6 +119,7 @@ function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Q
         void readQuestion(spec, params).then((question) => {
             if (!isCurrent) return;
             live.value = question;
+            setSeen((codes) => [...codes, ...question.codes]);
             setReading(false);
         });
         return () => (isCurrent = false);
@@ -122,7 +128,7 @@ function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Q
         setChosen(isOn ? [...chosen, name] : chosen.filter((other) => other !== name));
     return (
         <>
-            {fields}
+            {spec.fields}
             {options.length > 0 && (
                 <div>
                     {options.map(({ name, label }) => (
@@ -153,6 +159,17 @@ export function previewed(spec: Previewed): Pick<Question, 'lost' | 'live' | 'fi
     const live = signal<Partial<Question>>({ blocked: true });
     return { lost: [], live, fields: <PreviewFields key={spec} {...{ spec, live }} /> };
 }
+
+/** The same for one request. */
+export function previewedRequest(method: string, params: Params, name: string, options?: PreviewedOption[]) {
+    return previewed({ calls: [(more) => request(method, { ...params, ...more })], name, options });
+}
+
+export const keepFirewall = (): PreviewedOption => ({
+    name: 'keep-firewall',
+    label: t('keepFirewall'),
+    against: 'firewall-off',
+});
 
 /** Returns the removal of a section's row by one call. */
 export function previewedRemoval(name: string, call: Previewed['calls'][number]) {

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/disks.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -80,4 +82,38 @@ void compute_reverts_describe(const struct compute_reverts *reverts, struct atl_
     }
     describe_reverts(reverts, true, preview);
     describe_reverts(reverts, false, preview);
+}
+
+/* --- keep-firewall --- */
+
+uint64_t compute_vm_filtered_nets(const Atoll__Qemu__V1__Config *config)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL && config->net[i]->value->firewall)
+            bits |= UINT64_C(1) << config->net[i]->index;
+    return bits;
+}
+
+void compute_vm_filter_nets(Atoll__Qemu__V1__Config *config, uint64_t bits)
+{
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL && (bits >> config->net[i]->index & 1) != 0)
+            pb_qemu_net_set_firewall(config->net[i]->value, true);
+}
+
+uint64_t compute_ct_filtered_nets(const Atoll__Lxc__V1__Config *config)
+{
+    uint64_t bits = 0;
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL && config->net[i]->value->firewall)
+            bits |= UINT64_C(1) << config->net[i]->index;
+    return bits;
+}
+
+void compute_ct_filter_nets(Atoll__Lxc__V1__Config *config, uint64_t bits)
+{
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL && (bits >> config->net[i]->index & 1) != 0)
+            pb_lxc_net_set_firewall(config->net[i]->value, true);
 }

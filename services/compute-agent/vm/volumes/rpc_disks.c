@@ -285,7 +285,7 @@ void compute_vm_hibernate(struct atl_request *request, const ProtobufCMessage *i
 }
 
 ATL_HANDLERS(qemu_v1_Disks, struct compute_vm_module, .Clone = rpc_clone, .Template = rpc_template,
-             .MoveDisk = rpc_move_disk, .Unlink_try = rpc_unlink);
+             .MoveDisk = rpc_move_disk, .Unlink_try = rpc_unlink, .UnlinkPreview_try = rpc_unlink);
 
 void compute_vm_disks_serve(struct compute_vm_module *qemu)
 {

@@ -3,6 +3,7 @@
 
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/guest/reverts.h"
 #include "guest/keep_current.h"
 #include "io/random.h"
 #include "operation/preview.h"
@@ -134,7 +135,7 @@ static enum atl_code check_snapshot(struct compute_op *op, struct atl_error *err
     const struct compute_snapshots snapshots = compute_file_snapshots(&worker->file);
     if (worker->file.main->config->template_)
         return atl_fail(err, ATL_E_STATE, NULL, "you can't take a snapshot if it's a template");
-    ATL_TRY(compute_snapshots_check_name(&snapshots, snapshot_name(worker), err));
+    ATL_TRY(compute_snapshots_check_name(&snapshots, op->snapname, err));
     if (worker->spec->operation->vmstate && compute_vm_is_active(worker))
         ATL_TRY(compute_vm_check_live_support(worker, err));
     return ATL_OK;
@@ -244,7 +245,10 @@ static enum atl_code stop_for_rollback(struct compute_op *op, struct atl_error *
 static void roll_back_file(struct compute_op *op)
 {
     struct compute_vm_task *worker = op->worker;
+    const uint64_t filtered =
+        worker->spec->keeps_firewall ? compute_vm_filtered_nets(worker->file.main->config) : 0;
     compute_file_roll_back(&worker->file, worker->spec->vmid, snapshot_name(worker));
+    compute_vm_filter_nets(worker->file.main->config, filtered);
     char *generation = worker->file.main->config->vmgenid;
     uint8_t random[16];
     if (generation != NULL && strlen(generation) == COMPUTE_UUID_SIZE - 1 &&

@@ -68,7 +68,7 @@ function Users() {
                 first: ['firstname', 'lastname', 'email', 'groups', 'comment', 'enable', 'tfa-required'],
             })}
             actions={[password, recovery]}
-            remove={() => ({ lost: [t('lostUser')] })}
+            remove={() => ({ previewed: true })}
         />
     );
 }

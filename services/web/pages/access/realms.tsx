@@ -149,7 +149,7 @@ export function Realms() {
                 initial: ({ type = 'ldap' }) => ({ type, ...PROPOSED[type] }),
             }}
             edit={(row) => realmForm('PUT /access/domains/{realm}', row)}
-            remove={(row) => !isBuiltin(row) && { lost: [t('lostLogins')], force: t('forceRealm') }}
+            remove={(row) => !isBuiltin(row) && { previewed: true, force: t('forceRealm') }}
             actions={[sync]}
         />
     );

@@ -7,7 +7,6 @@ import { lacks } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
 import { parseGuestFile } from '../../core/backup';
 import { ownDisks } from '../../core/guest/guest-config';
-import type { Params } from '../../core/request';
 import type { Guest } from '../../core/resource';
 import { isOn, toText, type Values } from '../../core/schema';
 import { Answer } from '../../forms/answer';
@@ -19,7 +18,7 @@ import { Radios } from '../../forms/radios';
 import type { FormNote, FormSpec } from '../../forms/use-form';
 import { confirm } from '../../ui/dialog';
 import { Facts, Loaded } from '../../ui/parts';
-import { previewed } from '../../ui/preview';
+import { keepFirewall, previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/backups';
 import { t as common } from '../../texts/common';
 import { t as hardware } from '../../texts/hardware';
@@ -102,9 +101,12 @@ function choiceOfTarget({ node, freeId, original }: Plan): Partial<FormSpec> {
         question: (params) => {
             if (!params.force || !original) return undefined;
             const title = t('replaceQuestion', { name: nameOf(original) });
-            const restore = (more: Params) =>
-                request(`POST /nodes/{node}/${original.type}`, { ...params, ...more });
-            return { title, verb: t('restore'), ...previewed({ calls: [restore], name: original.name }) };
+            const method = `POST /nodes/{node}/${original.type}`;
+            return {
+                title,
+                verb: t('restore'),
+                ...previewedRequest(method, params, original.name, [keepFirewall()]),
+            };
         },
     };
 }

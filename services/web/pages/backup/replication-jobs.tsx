@@ -155,10 +155,7 @@ export function ReplicationJobs({ node, vmid }: Scope) {
             empty={t('noJobs')}
             add={newJob(vmid, (guest) => obstacles(guest)?.data)}
             edit={() => ({ hide: ['source', 'remove_job'] })}
-            remove={(row) => ({
-                lost: [t('lostReplica', { node: toText(row.target) })],
-                kept: [t('keptGuest')],
-            })}
+            remove={() => ({ previewed: true, kept: [t('keptGuest')] })}
             actions={actions()}
         />
     );

@@ -10,6 +10,7 @@ import type { FormSpec } from '../../forms/use-form';
 import { Icon } from '../../ui/icon';
 import { Loaded } from '../../ui/parts';
 import { BytesMeter } from '../../ui/usage';
+import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/ceph';
 import { formatBytes } from '../../words/format';
 import { RollingButton, Safety, powerActions, rollingPanel } from './ceph-daemons';
@@ -148,10 +149,10 @@ function osdActions(): RowAction[] {
                 initial: { cleanup: '1' },
                 labels: { cleanup: t('wipe'), force: t('force') },
                 preview: () => <Safety daemon={toText(row.name)} action="destroy" />,
-                question: () => ({
+                question: (params) => ({
                     title: t('destroyQuestion', { name: toText(row.name) }),
                     verb: t('destroy'),
-                    lost: [t('itsData')],
+                    ...previewedRequest(`DELETE ${OSD}`, params, toText(row.name)),
                 }),
                 destroys: true,
                 wait: true,

@@ -6,6 +6,7 @@ import { useFreshApi, type Row } from '../../forms/data';
 import { Section, type RowAction } from '../../forms/section';
 import type { FormSpec } from '../../forms/use-form';
 import { Meter } from '../../ui/parts';
+import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/ceph';
 import { formatBytes } from '../../words/format';
 import { CEPH, NEEDS, anyNode, mayEditStorages } from './ceph-shared';
@@ -29,17 +30,17 @@ function destruction(
         refusal: lacks(...NEEDS),
         form: (row) => {
             const name = toText(row[id]);
+            const method = `DELETE ${CEPH}/${kind}/{name}`;
             return {
-                method: `DELETE ${CEPH}/${kind}/{name}`,
+                method,
                 fixed: { node: anyNode(), name },
                 initial: mayEditStorages() ? { [removal]: '1' } : undefined,
                 first: [removal, ...Object.keys(labels)],
                 labels: { [removal]: t('removeStorages'), ...labels },
-                question: () => ({
+                question: (params) => ({
                     title: t('destroyQuestion', { name }),
                     verb: t('destroy'),
-                    lost: [t('itsData')],
-                    typeName: name,
+                    ...previewedRequest(method, params, name),
                 }),
                 destroys: true,
                 wait: true,

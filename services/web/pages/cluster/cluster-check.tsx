@@ -7,6 +7,7 @@ import { closePanel, openPanel, Split } from '../../forms/panel';
 import { Button, CopyButton } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Card, Facts, Loaded } from '../../ui/parts';
+import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/cluster';
 import { lacksClusterRights, otherNodes } from '../node/node-actions';
 
@@ -15,10 +16,10 @@ type Finding = NonNullable<Report['findings']>[number];
 
 async function forget(vmid: number): Promise<void> {
     const title = `${t('forget')} · ${vmid}`;
-    const question = { title, verb: t('forget'), lost: [t('forgetLost')], kept: [t('forgetKept')] };
-    if (await confirm({ ...question, typeName: String(vmid) })) {
-        await runChange(title, call('DELETE /cluster/config/guests/{vmid}', { vmid, force: true }));
-    }
+    const [method, params] = ['DELETE /cluster/config/guests/{vmid}', { vmid, force: true }] as const;
+    const preview = previewedRequest(method, params, String(vmid));
+    if (await confirm({ title, verb: t('forget'), kept: [t('forgetKept')], ...preview }))
+        await runChange(title, call(method, params));
 }
 
 function FindingCard({ finding }: { finding: Finding }) {

@@ -15,6 +15,7 @@ import {
     ownDisks,
     withMedium,
 } from '../../core/guest/guest-config';
+import type { Params } from '../../core/request';
 import type { Guest } from '../../core/resource';
 import { toValues, type Values } from '../../core/schema';
 import { storageChoices } from '../../forms/choices';
@@ -24,6 +25,7 @@ import type { FormSpec } from '../../forms/use-form';
 import { ask, confirm } from '../../ui/dialog';
 import type { MenuItem } from '../../ui/menu';
 import { notify, notifyError } from '../../ui/notices';
+import { previewed } from '../../ui/preview';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/guest';
 import { t as hardware } from '../../texts/hardware';
@@ -38,13 +40,13 @@ const readInEffect = async (guest: Guest) =>
 
 async function destroyVolume(guest: Guest, name: string, volume: string): Promise<void> {
     const title = t('deleteVolume', { name: titleOf(name) });
-    if (!(await confirm({ title, verb: common('delete'), lost: [t('volumeData', { volume })] }))) return;
-    const remove = async () => {
+    const remove = async (params: Params) => {
         const { digest, [name]: now } = await readConfig(guest);
         if (now !== volume) throw new Error(hardware('changedMeanwhile'));
-        await change(guest, { delete: name, digest });
+        return requestGuest(guest, 'PUT', '/config', { ...params, delete: name, digest });
     };
-    await runChange(`${common('delete')} · ${volume}`, remove());
+    if (await confirm({ title, verb: common('delete'), ...previewed({ calls: [remove], name: guest.name }) }))
+        await runChange(`${common('delete')} · ${volume}`, remove({}));
 }
 
 /** Restores every setting that differs. A CD drive that returns joins the boot order, so that needs a second step. */

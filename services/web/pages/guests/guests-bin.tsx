@@ -9,6 +9,7 @@ import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Note } from '../../ui/note';
 import { Card, Empty, Loaded, Table, type Column } from '../../ui/parts';
+import { previewedRequest } from '../../ui/preview';
 import { formatAge, formatBytes, formatTime } from '../../words/format';
 
 type Entry = Api['GET /cluster/bin']['out'][number];
@@ -27,13 +28,14 @@ function restore(row: Entry) {
 
 async function remove(row: Entry) {
     const title = t('removeQuestion', { name: nameOf(row) });
-    if (await confirm({ title, verb: t('remove'), lost: [...(row.volume ?? []), t('lostSettings')] }))
+    const preview = previewedRequest('DELETE /cluster/bin', { entry: row.entry }, String(row.vmid));
+    if (await confirm({ title, verb: t('remove'), ...preview }))
         await runChange(t('remove'), call('DELETE /cluster/bin', { entry: row.entry }));
 }
 
 async function empty(rows: Entry[]) {
-    const typeName = String(rows.length);
-    if (await confirm({ title: t('emptyQuestion'), verb: t('empty'), lost: rows.map(nameOf), typeName }))
+    const preview = previewedRequest('DELETE /cluster/bin', { all: true }, String(rows.length));
+    if (await confirm({ title: t('emptyQuestion'), verb: t('empty'), ...preview }))
         await runChange(t('empty'), call('DELETE /cluster/bin', { all: true }));
 }
 

@@ -147,10 +147,7 @@ function Stores({ node }: { node: string }) {
             add={{ wait: true, absent: () => absentFor({}) }}
             edit={editStore}
             link={(row) => addressOf(node, { store: toText(row.store) })}
-            remove={(row) => ({
-                verb: t('remove'),
-                kept: [isInBucket(row) ? s3('keepsBucket') : t('keepsFolder')],
-            })}
+            remove={() => ({ verb: t('remove'), previewed: true })}
             actions={storeActions(node)}
             panel={
                 action === 'bucket' ? (

@@ -7,6 +7,7 @@ import { Section, type RowAction } from '../../forms/section';
 import { SubtabLinks } from '../../forms/subtabs';
 import { Note } from '../../ui/note';
 import { Facts, Loaded, Table, type Column } from '../../ui/parts';
+import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/disks';
 import { formatBytes, formatPercent } from '../../words/format';
 import { DISKS, addressOf, listOf, readDisks, stablePath } from '../storage/disk-forms';
@@ -110,11 +111,14 @@ function diskActions(node: string): RowAction[] {
                         ]}
                     />
                 ),
-                question: () => ({
+                question: (params) => ({
                     title: t('wipeQuestion', { name: stablePath(row), size: formatBytes(Number(row.size)) }),
                     verb: t('wipe'),
-                    lost: listOf(row.contents),
-                    typeName: toText(row.devpath).replace('/dev/', ''),
+                    ...previewedRequest(
+                        `PUT ${DISKS}/wipedisk`,
+                        params,
+                        toText(row.devpath).replace('/dev/', ''),
+                    ),
                 }),
             }),
         },

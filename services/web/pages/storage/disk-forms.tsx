@@ -7,6 +7,7 @@ import { Hint, type InputProps } from '../../forms/input';
 import type { RowAction } from '../../forms/section';
 import type { FormSpec } from '../../forms/use-form';
 import { Loaded } from '../../ui/parts';
+import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/disks';
 import { formatBytes } from '../../words/format';
 
@@ -105,14 +106,8 @@ export function removal(node: string, kind: string, address: (row: Row) => { nam
             wait: true,
             question: (params) => {
                 const { name } = address(row);
-                const losesData = kind === 'zfs' || (kind === 'directory' && params['cleanup-disks'] === '1');
-                if (!losesData) return undefined;
-                return {
-                    title: t('removeQuestion', { name }),
-                    verb: t('remove'),
-                    lost: [t('allData'), ...[row.device ?? []].flat().map(toText)],
-                    typeName: name,
-                };
+                const preview = previewedRequest(`DELETE ${DISKS}/${kind}/{name}`, params, name);
+                return { title: t('removeQuestion', { name }), verb: t('remove'), ...preview };
             },
         }),
     };

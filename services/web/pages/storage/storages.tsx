@@ -147,12 +147,7 @@ export default function Storages() {
                     view: (row) => <StorageKeys storage={toText(row.storage)} />,
                 },
             ]}
-            remove={({ storage }) => ({
-                dryRun: () => call('DELETE /storage/{storage}', { storage: toText(storage), 'dry-run': 1 }),
-                lost: [sections('lostStorage')],
-                kept: [sections('keptContent')],
-                force: sections('forceStorage'),
-            })}
+            remove={() => ({ previewed: true, force: sections('forceStorage') })}
         >
             {mayAnywhere('Sys.Audit') && hasPlace('/ceph') && (
                 <a class="btn" href="/ceph">
