@@ -7,6 +7,7 @@
 #define ATL_SITES_FILE    "sites.cfg"
 #define ATL_SITE_KEY_FILE "priv/site-identity.key" /* the private key */
 #define ATL_PLANS_FILE    "recovery.cfg"
+#define ATL_CLAIMS_FILE   ".state/recovery/_claims"
 
 /* Keys and signatures are Ed25519, in base64. These two return NULL for an invalid key. */
 char *atl_site_proof_public_key(const char *private_key, struct atl_arena *arena);

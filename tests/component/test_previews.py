@@ -262,12 +262,13 @@ class Generated(PreviewCase):
         self.addCleanup(self.rest.delete, "/access/users/link@pve")
         self.addCleanup(self.rest.delete, "/sites/twin")
         wait_for_status(self.rest, "online", "twin")
-        self.make("lxc", start=True)
+        self.make("lxc", start=method != "recover")
         self.rest.post("/cluster/recovery", plan="dr", site="twin", storage="saved", guests=ID, **{"id-offset": 1000})
         if method != "delete":
             self.addCleanup(self.rest.delete, "/cluster/recovery/dr", force=1)
         if method == "recover":
-            self.back_up(ID, "saved")
+            self.task("lxc", vmid=ID + 1000, tags="standby-dr", **restore_of("lxc", self.save()))
+            self.task(f"lxc/{ID + 1000}/snapshot", snapname="old")
             return {"plan": "dr", "confirm": 1, "force": 1}
         if method == "move":
             return {"plan": "dr"}
@@ -302,9 +303,15 @@ class Generated(PreviewCase):
         items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
         of_members = {("volume", volid) for item in items if item["code"] == "member" for kind, volid, *_ in before[0]
                       if kind == "volume" and volid.split("/")[-2].split(":")[-1] == str(item["vmid"])}
-        self.assertEqual({thing_of(item) for item in items} - {None} | of_members, before[0] - self.things(), preview)
+        gone = before[0] - self.things()
+        # The item of a guest that a plan overwrites stands for its volumes, whether the restore reuses them or not.
+        replaced = {thing for item in items if item["code"].endswith("overwrite") for thing in gone
+                    if thing[0] == "volume" and thing[1].startswith(f"one:{item['vmid']}/")}
+        self.assertEqual({thing_of(item) for item in items} - {None} | of_members | replaced, gone, preview)
         in_bin = {volid for entry in self.rest.get("/cluster/bin") for volid in entry.get("volume", [])
                   if "cloudinit" not in volid and ("bin-entry", entry["entry"]) not in before[0]}
+        if area == "recovery":  # the bin may also get the copies that a plan overwrites, which the preview does not promise
+            in_bin = {volid for volid in in_bin if ("volume", volid) in gone - replaced}
         self.assertEqual({item["volid"] for item in items if item.get("source") == "bin" and "volid" in item}, in_bin)
         self.assertTrue(items)
 

@@ -363,6 +363,8 @@ class Sites(FormCase):
             self.wait_for_report("Recovery")
             page.find(".note-bad", "1 old guest can still start")
             page.inspect("plan-recovered")
+            page.open("/recovery")
+            page.find("td", "Not locked yet")
         self.assertEqual(self.status_of(NEAR, 1300), "running")
 
 

@@ -5,7 +5,7 @@ from typing import Any
 from errors import ContractError
 
 # Each meaning has one verb. Add a verb only for a new kind of action.
-VERBS = set("""list show create set delete
+VERBS = set("""list show create set delete accept
     admit apply arm assign attach authorize backup blank cancel check clone compile confirm connect console copy deactivate
     disable disarm discard download drain dump edit empty enable enroll exec explain export extend follow forget freeze fsck
     fstrim gc import in init install invite issue join launch leave lock login logout migrate monitor mount move open order

@@ -57,10 +57,11 @@ REASONS = {
         import.Pve Cancel""",
     "It lets HA move guests back. That is a migration, after which each guest that ran runs again.": """
         ha.Ha DisableMaintenance""",
-    "It stages or discards a change, ends a wait, or does nothing.": """
+    "It stages or discards a change, ends a wait or a watch, or does nothing.": """
         network.Network Remove Revert
         node.NodeSettings DeleteSubscription
         node.NodeUpgrades CancelUpgrade
+        recovery.Plans DeleteClaim
         sdn.Sdn Unlock""",
     "It ends a task, which takes back only its own unfinished work. For a live restore, that is the guest that it started.": """
         task.Tasks Stop""",

@@ -12,6 +12,7 @@
 #include "node/push.h"
 #include "node/waits.h"
 #include "pure/reason.h"
+#include "pure/text.h"
 #include "task/request.h"
 
 enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };
@@ -40,6 +41,21 @@ static enum atl_code check_task_permission(struct compute_agent *compute, struct
     return atl_fail(err, ATL_E_DENIED, NULL,
                     ATL_CODED("denied-on-node", "Permission check failed (/nodes/%s, %s)"),
                     compute->options.node, privs[0]);
+}
+
+/* The log of a recovery plan names the guests of another site. */
+static enum atl_code check_log_permission(struct compute_agent *compute, struct atl_request *request,
+                                          const char *upid, struct atl_error *err)
+{
+    static const char *const guests[] = {"VM.Audit", NULL};
+    struct atl_upid parts;
+    ATL_TRY(check_task_permission(compute, request, upid, audit, err));
+    ATL_TRY(atl_upid_from_text(upid, &parts, err));
+    if (!atl_text_begins(parts.type, "plan") || atl_upid_owned_by(parts.user, atl_task_owner(request)))
+        return ATL_OK;
+    ATL_TRY(
+        atl_authorizer_require(compute->authorizer, atl_request_principal(request), "/sites", audit, err));
+    return atl_authorizer_require(compute->authorizer, atl_request_principal(request), "/sites", guests, err);
 }
 
 /* Cuts the token's name off a task's owner and returns it; NULL if the owner is a user. */
@@ -209,7 +225,7 @@ static enum atl_code handle_log(struct compute_agent *compute, struct atl_reques
                                      .limit = in->has_limit ? (size_t)in->limit : 50};
     if ((in->download && !in->has_limit) || part.limit == 0 || part.limit > LOG_LINES_MAX)
         part.limit = LOG_LINES_MAX;
-    ATL_TRY(check_task_permission(compute, request, in->upid, audit, err));
+    ATL_TRY(check_log_permission(compute, request, in->upid, err));
     ATL_TRY(atl_task_read_log(compute->reader, in->upid, arena, &part, err));
     Atoll__Task__V1__GetLogReply reply = pb_task_get_log_reply();
     reply.entry = atl_arena_array(arena, Atoll__Task__V1__LogRow *, part.count + 1);

@@ -234,6 +234,7 @@ static const char *const table[][2] = {
     {"POST /cluster/kubernetes/{name}/volumes", "PVEAdmin"},
     {"* /cluster/@(fleets|desktops|kubernetes)*", "PVE@(Admin|VMAdmin)"},
     {"GET /cluster/sites/identity", WORLD},
+    {"* /cluster/sites/claims*", ""},
     {"GET /@(sites|cluster/sites/*)", USERS},
     {"POST /cluster/sites/@(move|bulk|upgrade)", USERS},
     {"* /@(sites/|cluster/recovery)*", ""}, /* only Administrator reaches from / into the sites */

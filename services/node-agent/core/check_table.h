@@ -192,6 +192,36 @@ static const struct node_check node_kubernetes_ended = {
     .remedy = "Run 'atoll kubernetes upgrade {1}'.",
 };
 
+static const struct node_check node_guest_runs_twice = {
+    .code = "guest-runs-twice",
+    .kind = "recovery",
+    .text = "Guest {1} runs here, and also as guest {2} at site {3}.",
+    .remedy = "Stop one of them. 'atoll recovery claim list' shows whether it belongs here.",
+};
+
+static const struct node_check node_old_guest_unlocked = {
+    .code = "old-guest-unlocked",
+    .kind = "recovery",
+    .text = "Guest {1} belongs here, but its old guest {2} can start at site {3}.",
+    .remedy = "Keep that site off the guest's networks until the old guest is locked or deleted.",
+};
+
+static const struct node_check node_plan_degraded = {
+    .code = "plan-degraded",
+    .kind = "recovery",
+    .text = "Recovery plan {1} needs attention: {2}.",
+    .remedy =
+        "'atoll recovery check {1}' lists all differences. Correct them, or run 'atoll recovery accept {1}'.",
+};
+
+static const struct node_check node_plan_shrunk = {
+    .code = "plan-shrunk",
+    .kind = "recovery",
+    .text = "These guests have left recovery plan {1} at their site: {2}.",
+    .remedy =
+        "If that was intended, run 'atoll recovery accept {1}'. A recovery with --before still brings them.",
+};
+
 static const struct node_check node_plan_failing = {
     .code = "plan-failing",
     .kind = "recovery",

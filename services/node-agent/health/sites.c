@@ -33,12 +33,37 @@ static void add_plan_finding(struct node_checks *checks, const struct node_check
                                                               .is_error = check == &node_plan_failing});
 }
 
+static enum atl_code check_claims(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
+{
+    const void *output = NULL;
+    ATL_TRY(atl_oneshot_call(call, &atl_rpc_recovery_v1_Plans_ListClaims,
+                             &pb_recovery_list_request_new(call->arena)->base, &output, err));
+    const Atoll__Recovery__V1__ClaimList *claims = output;
+    for (size_t i = 0; i < claims->n_entry; i++) {
+        const Atoll__Recovery__V1__ClaimRow *row = claims->entry[i];
+        const bool is_twice = atl_text_is(row->state, "twice");
+        const char *vmid = atl_arena_format(call->arena, "%" PRIu32, row->vmid);
+        if (is_twice || atl_text_is(row->state, "unlocked") ||
+            (row->plan == NULL && atl_text_is(row->state, "unfenced")))
+            node_add_finding(
+                &checks->cluster,
+                &(struct node_finding){
+                    .check = is_twice ? &node_guest_runs_twice : &node_old_guest_unlocked,
+                    .subject = vmid,
+                    .words = {vmid, atl_arena_format(call->arena, "%" PRIu32, row->old_vmid), row->site},
+                    .is_error = is_twice});
+    }
+    return ATL_OK;
+}
+
 enum atl_code node_check_plans(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
     struct atl_file file;
+    struct atl_file claims;
     const void *output = NULL;
     ATL_TRY(atl_oneshot_read(call, ATL_PLANS_FILE, &file, err));
-    if (file.size == 0 || (!checks->leads && !checks->is_thorough))
+    ATL_TRY(atl_oneshot_read(call, ATL_CLAIMS_FILE, &claims, err));
+    if (file.size + claims.size == 0 || (!checks->leads && !checks->is_thorough))
         return ATL_OK;
     ATL_TRY(atl_oneshot_call(call, &atl_rpc_recovery_v1_Plans_List,
                              &pb_recovery_list_request_new(call->arena)->base, &output, err));
@@ -54,6 +79,10 @@ enum atl_code node_check_plans(struct atl_oneshot *call, struct node_checks *che
             add_plan_finding(checks, &node_plan_rehearsal_failed, row->plan, row->rehearsal_error);
         if (row->unfenced > 0)
             add_plan_finding(checks, &node_plan_unfenced, row->plan, row->site);
+        if (row->difference != NULL)
+            add_plan_finding(checks, &node_plan_degraded, row->plan, row->difference);
+        if (row->left != NULL)
+            add_plan_finding(checks, &node_plan_shrunk, row->plan, row->left);
     }
-    return ATL_OK;
+    return check_claims(call, checks, err);
 }

@@ -79,7 +79,10 @@ static void advance_guest(struct site_run *run, struct site_guest_run *guest_run
         atl_arena_done(&run->scratch);
         if (take_turn(run, guest_run, &error) == ATL_OK)
             continue;
-        site_guest_run_fail(run, guest_run, error.text);
+        const bool restores = step_of(guest_run) == SITE_RESTORE;
+        site_guest_run_fail(
+            run, guest_run,
+            atl_arena_format(&run->scratch, "%s%s", error.text, restores ? guest_run->remedy ?: "" : ""));
         guest_run->turn = 0;
         guest_run->task = NULL;
     } while (guest_run->turn == 0 && step_of(guest_run) <= last && !run->has_lost_state);

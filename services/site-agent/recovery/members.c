@@ -1,8 +1,6 @@
 /* Keeps the list of a plan's guests, because a lost site can no longer tell. */
-#include <stdlib.h>
-
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "atoll/site/v1/view.msg.h"
+#include "pure/array.h"
 #include "pure/guest_identity.h"
 #include "pure/lines.h"
 #include "pure/map.h"
@@ -30,6 +28,7 @@ static Atoll__Recovery__V1__Member *read_entry(const Atoll__Cluster__V1__Resourc
     pb_recovery_member_set_type(member, atl_text_is(row->type, "lxc") ? "lxc" : "qemu");
     pb_recovery_member_set_memory(member, (uint64_t)row->maxmem);
     pb_recovery_member_set_has_ha(member, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
+    pb_recovery_member_set_was_stopped(member, atl_text_is(row->status, "stopped"));
     return member;
 }
 
@@ -47,37 +46,13 @@ const Atoll__Recovery__V1__Member *site_run_find_member(const struct site_run *r
     return NULL;
 }
 
-static void put_member(struct site_run *run, struct atl_map *members, Atoll__Recovery__V1__Member *member)
+struct site_members site_members_read(const struct atl_map *guests, struct atl_arena *arena)
 {
-    const char *id = site_format_id(&run->scratch, member->vmid);
-    if (atl_map_get(members, id) == NULL)
-        atl_map_put(members, id, member, &run->scratch);
-}
-
-/* Returns whether the guest belongs to the plan. */
-static bool add_from_site(struct site_run *run, struct atl_map *members,
-                          const Atoll__Cluster__V1__ResourcesRow *row)
-{
-    Atoll__Recovery__V1__Member *member = read_entry(row, run->call->arena);
-    if (!is_candidate(row) || !site_plan_selects(run->plan, member))
-        return false;
-    const Atoll__Recovery__V1__Member *known = site_run_find_member(run, member->vmid);
-    if (known != NULL)
-        site_member_inherit(member, known);
-    put_member(run, members, member);
-    return true;
-}
-
-/* The survey takes the type of such a guest from its backup. */
-static void add_named(struct site_run *run, struct atl_map *members)
-{
-    const struct atl_list ids = site_plan_named_ids(run->plan, &run->scratch);
-    for (size_t i = 0; i < ids.count; i++) {
-        Atoll__Recovery__V1__Member *member = pb_recovery_member_new(run->call->arena);
-        member->vmid = (uint32_t)strtoul(ids.items[i], NULL, 10);
-        pb_recovery_member_set_type(member, "");
-        put_member(run, members, member);
-    }
+    struct site_members members = {0};
+    for (size_t i = 0; i < guests->count; i++)
+        if (is_candidate(guests->items[i].value))
+            ATL_PUSH(arena, &members, read_entry(guests->items[i].value, arena));
+    return members;
 }
 
 /* Returns whether the site has told its guests. */
@@ -92,57 +67,73 @@ static bool read_site(struct site_run *run, struct atl_map *ret_guests)
     return false;
 }
 
-/* The view may have seen guests that came after the last check. */
-static void add_last_seen(struct site_run *run, struct atl_map *members)
+/* A guest that someone has deleted here has nothing to return. */
+static enum atl_code drop_deleted(struct site_run *run, struct atl_error *err)
 {
-    Atoll__Site__V1__Query query = pb_site_query();
-    const Atoll__Site__V1__ResourceList *rows = NULL;
-    struct atl_error error = {0};
-    pb_site_query_set_site(&query, run->plan->site);
-    pb_site_query_set_type(&query, "vm");
-    if (ATL_CALL(site_client(&run->here), site_v1_View_ListResources, &query, &rows, &error) != ATL_OK) {
-        site_report_note(run, "guests that came after the last check may be missing: %s", error.text);
-        return;
+    Atoll__Recovery__V1__State *state = run->state;
+    struct atl_map guests = {0};
+    size_t kept = 0;
+    ATL_TRY(site_api_index_guests(&run->here, &guests, err));
+    for (size_t i = 0; i < state->n_members; i++) {
+        Atoll__Recovery__V1__Member *member = state->members[i];
+        const uint32_t vmid = member->vmid + run->plan->settings->id_offset;
+        if (!member->is_here || member->is_unsettled ||
+            site_guest_find(&run->here, &guests, vmid).node != NULL)
+            state->members[kept++] = member;
+        else
+            site_report_note(
+                run, "guest %" PRIu32 " no longer exists here, so its old guest %" PRIu32 " stays locked",
+                vmid, member->vmid);
     }
-    for (size_t i = 0; i < rows->n_entry; i++)
-        if (rows->entry[i]->row != NULL)
-            (void)add_from_site(run, members, rows->entry[i]->row);
+    state->n_members = kept;
+    return ATL_OK;
+}
+
+static void report_left(struct site_run *run)
+{
+    const struct site_members left = site_history_list_left(run->state, run->plan, &run->scratch);
+    for (size_t i = 0; i < left.count; i++)
+        if (run->verb == SITE_CHECK ||
+            (run->verb == SITE_RECOVER &&
+             (!run->options->has_before || left.items[i]->until < run->options->before)))
+            site_report_note(run,
+                             "guest %" PRIu32
+                             " (%s) has left the plan at its site; a recovery with before=%" PRId64
+                             " or earlier brings it",
+                             left.items[i]->vmid, left.items[i]->name ?: "no name", left.items[i]->until);
 }
 
 enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err)
 {
-    Atoll__Recovery__V1__State *state = run->state;
-    struct atl_map members = {0};
-    for (size_t i = 0; i < state->n_members; i++)
-        if (state->members[i]->is_here || state->members[i]->is_unsettled)
-            put_member(run, &members, state->members[i]);
-
-    /* A site without any of the guests may have been wiped, and then the old list is needed. */
     struct atl_map guests = {0};
-    const bool has_answered = read_site(run, &guests);
-    bool is_current = false;
-    for (size_t i = 0; i < guests.count; i++)
-        is_current |= add_from_site(run, &members, guests.items[i].value);
-    for (size_t i = 0; !is_current && i < state->n_members; i++)
-        if (site_plan_selects(run->plan, state->members[i]))
-            put_member(run, &members, state->members[i]);
-    if (!has_answered && !run->options->force)
-        add_last_seen(run, &members);
-    add_named(run, &members);
-    if (members.count > SITE_MEMBERS_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "the plan has %zu guests, and the limit is %d", members.count,
-                        SITE_MEMBERS_MAX);
+    struct atl_error error = {0};
+    struct site_sight sight = {.now = atl_clock_wall_seconds(), .before = run->options->before};
+    if (run->verb == SITE_RETURN)
+        ATL_TRY(drop_deleted(run, err));
+    sight.has_answered = read_site(run, &guests);
+    /* The view may have seen guests that came after the last check. */
+    if (!sight.has_answered && !run->options->force &&
+        site_api_index_seen(&run->there, &guests, &error) != ATL_OK)
+        site_report_note(run, "guests that came after the last check may be missing: %s", error.text);
+    sight.guests = site_members_read(&guests, run->call->arena);
 
-    state->members = atl_arena_array(run->call->arena, Atoll__Recovery__V1__Member *, members.count + 1);
-    for (state->n_members = 0; state->n_members < members.count; state->n_members++)
-        state->members[state->n_members] = members.items[state->n_members].value;
-    if (members.count == 0)
+    const bool is_current = site_history_refresh(run->state, run->plan, &sight, run->call->arena);
+    const size_t count = run->state->n_members;
+    if (count > SITE_MEMBERS_MAX) {
+        run->has_lost_state = true; /* the former list stays */
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the plan has %zu guests, and the limit is %d", count,
+                        SITE_MEMBERS_MAX);
+    }
+    report_left(run);
+    if (count == 0 && run->verb != SITE_RETURN)
         return atl_fail(err, ATL_E_STATE, NULL, "no known guest of site '%s' matches the plan",
                         run->plan->site);
 
-    struct atl_error error = {0};
-    if (is_current && site_needs_collect(run, &guests, &error) != ATL_OK)
-        site_report_note(run, "the plan keeps its former pools, permissions and firewall objects: %s",
-                         error.text);
+    struct site_needs needs = {0};
+    if (is_current && site_needs_collect(run, &run->there, &guests, &needs, &error) == ATL_OK)
+        site_history_record_needs(run->state, &needs, sight.now, run->call->arena);
+    else if (is_current)
+        site_report_difference(run, "the plan keeps its former pools, permissions and firewall objects: %s",
+                               error.text);
     return site_run_save(run, err);
 }

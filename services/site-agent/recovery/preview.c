@@ -44,9 +44,13 @@ static enum atl_code preview_guest(struct site_run *run, const struct site_guest
         atl_preview_add_removed(run->preview, (struct atl_preview_item){.code = "site-writes",
                                                                         .vmid = member->vmid,
                                                                         .time = guest_run->backup_time});
-    if (switches && guest_run->has_copy)
+    if (switches && site_guest_run_overwrites(guest_run))
         preview_overwrite(run, guest_run);
-    if ((member->is_unsettled ? member->runs : runs) || (switches && run->verb == SITE_RECOVER))
+    if (switches && run->verb == SITE_RECOVER)
+        runs = !site_guard_stays_stopped(member, run->options->before);
+    else if (member->is_unsettled)
+        runs = member->runs;
+    if (runs)
         add_change(run, run->verb == SITE_RETURN ? "site-start" : "start", guest_run->target.vmid, NULL);
     return ATL_OK;
 }

@@ -30,7 +30,9 @@ static enum atl_code check_recovery(struct site_run *run, struct atl_error *err)
             run->plan->site);
 
     /* A recovery that was interrupted may end although the site is back. */
-    bool has_new_guests = run->state->n_members == 0;
+    bool has_new_guests =
+        run->state->n_members == 0 ||
+        (run->options->has_before && site_history_list_left(run->state, run->plan, &run->scratch).count > 0);
     for (size_t i = 0; i < run->state->n_members; i++)
         has_new_guests |= !run->state->members[i]->is_here;
     return has_new_guests && !run->options->force ? require_silence(run, err) : ATL_OK;
@@ -55,8 +57,12 @@ static enum atl_code run_verb(struct atl_oneshot *call, const void *in, struct a
     SITE_RUN_AT_EXIT struct site_run run = {.verb = verb_of(call->rpc),
                                             .preview = atl_rpc_is_preview(call->rpc) ? &preview : NULL};
     run.options = run.verb == SITE_RECOVER ? in : NULL;
-    if (call->rpc->input == &atl_msg_recovery_v1_MoveRequest)
+    run.wants_fresh_backups =
+        run.verb == SITE_REHEARSE && ((const Atoll__Recovery__V1__RehearseRequest *)in)->fresh;
+    if (call->rpc->input == &atl_msg_recovery_v1_MoveRequest) {
         run.may_delete_snapshots = ((const Atoll__Recovery__V1__MoveRequest *)in)->delete_snapshots;
+        run.only_guests = ((const Atoll__Recovery__V1__MoveRequest *)in)->guests;
+    }
     call->task_id = atl_message_text(call->rpc->input, in, "plan", call->arena);
     ATL_TRY(site_run_open(&run, call, call->task_id, err));
     if (call->task != NULL)

@@ -2,7 +2,8 @@
 #ifndef SITE_RECOVERY_RUN_H
 #define SITE_RECOVERY_RUN_H
 
-#include "core/recovery/plan.h"
+#include "core/recovery/guard.h"
+#include "core/recovery/history.h"
 #include "pure/preview.h"
 #include "worker/api.h"
 
@@ -19,11 +20,15 @@ struct site_guest_run {
     unsigned int steps;                      /* those that are left */
 
     struct site_guest source, target;
+    bool is_new;   /* the target lacked it before this run */
     bool has_copy; /* the target has a guest that the plan may overwrite */
     struct site_devices devices;
     struct site_mapping mapping;
     const char *backup;      /* its volume at the target */
-    int64_t backup_time;     /* of the one that the survey has chosen */
+    int64_t backup_time;     /* its time */
+    const char *remedy;      /* for a restore that fails; may be NULL */
+    const char *pool;        /* at the target; may be NULL */
+    const char *target_pool; /* the present one of the guest there; may be NULL */
     const char *copied;      /* the backup that the copy equals, or NULL */
     const char *backup_task; /* of the last backup */
     const char *live_task;   /* of a live restore */
@@ -47,11 +52,13 @@ struct site_run {
     enum site_verb verb;
     const Atoll__Recovery__V1__RecoverRequest *options; /* never NULL */
     bool may_delete_snapshots;
+    bool wants_fresh_backups;
+    const char *only_guests;     /* NULL: all */
     struct atl_preview *preview; /* with it, the run ends after its survey, and writes nothing */
 
     struct atl_arena scratch; /* emptied between two turns */
     struct site_api here, there;
-    bool site_is_atoll;      /* site_run_fence() sets it */
+    bool site_is_atoll;      /* site_run_read_site() sets it */
     bool skips_start_checks; /* they are costly, so a periodic check repeats them only after a failure */
     const char *standby_tag;
     const char *write_storage; /* the source backs up to it */
@@ -63,6 +70,8 @@ struct site_run {
     bool has_lost_state; /* a save has failed, so the run must end */
     Atoll__Recovery__V1__Report *report;
     size_t note_capacity;
+    size_t difference_capacity;
+    struct site_needs needs; /* what the guests have at the source of the run */
     bool report_has_changed;
 
     struct site_guest_run *guest_runs; /* in the order of their start */
@@ -93,24 +102,46 @@ bool site_run_has_moved(const struct site_run *run);
 Atoll__Recovery__V1__Report *site_report_read(struct site_run *run, uint32_t number);
 void site_report_write(struct site_run *run);
 ATL_PRINTF(2, 3) void site_report_note(struct site_run *run, const char *format, ...);
+/* Adds a note that also causes a warning. Its text must stay the same while its cause lasts. */
+ATL_PRINTF(2, 3) void site_report_difference(struct site_run *run, const char *format, ...);
 /* Ends the run for this guest. */
 void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run, const char *text);
 
-/* --- members.c and needs.c --- */
+/* --- members.c, needs.c and carry.c --- */
 
 /* vmid: its id at the site. Returns NULL if the plan has no such guest. */
 const Atoll__Recovery__V1__Member *site_run_find_member(const struct site_run *run, uint32_t vmid);
 /* Reads the guests and what they need from the site. Without an answer, the plan keeps what it knows. */
 ATL_MUST_CHECK enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err);
-/* guests: the index of the site. */
-ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, const struct atl_map *guests,
+/* Returns the guests of an index that a plan could take. */
+struct site_members site_members_read(const struct atl_map *guests, struct atl_arena *arena);
+/* Reads what the guests at one site need. guests: its index. The result is in the arena of the call. */
+ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, const struct site_api *api,
+                                                const struct atl_map *guests, struct site_needs *ret_needs,
                                                 struct atl_error *err);
-/* Notes the users that have permissions there, and do not exist here. */
-void site_needs_review(struct site_run *run);
-/* Creates the objects that this cluster lacks. A failure of one becomes a note. */
-ATL_MUST_CHECK enum atl_code site_needs_create(struct site_run *run, struct atl_error *err);
-/* Gives a guest that has come here its pool and its permissions. */
+/* Sets run->needs, and reports each difference that the run would leave at its target. */
+ATL_MUST_CHECK enum atl_code site_needs_compare(struct site_run *run, struct atl_error *err);
+/* Creates the objects that the target lacks, and updates those of the plan. A failure of one becomes a note.
+ */
+ATL_MUST_CHECK enum atl_code site_needs_carry(struct site_run *run, struct atl_error *err);
+/* Gives a guest that has arrived its pool and its permissions. A failure becomes a note. */
 void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_run);
+
+/* --- claims.c --- */
+
+/* Reports the guests that run at both sites, and the old guests without a lock. */
+void site_claims_review(struct site_run *run);
+/* Adds the guests that are here to the claims, in the transaction that removes their plan. */
+ATL_MUST_CHECK enum atl_code site_claims_take_over(struct site_run *run, struct atl_txn *txn,
+                                                   struct atl_error *err);
+
+/* --- setup.c --- */
+
+/* Creates the stores, storages, key and jobs of a new plan, and names the sync job in it. It can be repeated.
+ */
+ATL_MUST_CHECK enum atl_code site_setup_create(struct site_run *run,
+                                               const Atoll__Recovery__V1__CreateRequest *in,
+                                               struct atl_error *err);
 
 /* --- survey.c --- */
 
@@ -118,6 +149,8 @@ void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_
 void site_run_list_guest_runs(struct site_run *run);
 /* Finds the backup and the node of each guest, or fails that guest. It changes nothing. */
 ATL_MUST_CHECK enum atl_code site_run_survey(struct site_run *run, struct atl_error *err);
+/* True if the steps that are left overwrite a guest at the target. */
+bool site_guest_run_overwrites(const struct site_guest_run *guest_run);
 /* Returns the configuration in the guest's backup, and its text. ret_file may be NULL. */
 ATL_MUST_CHECK enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
                                                         const char *node,
@@ -144,12 +177,14 @@ site_step_fn site_step_rescue, site_step_backup_ahead, site_step_stop, site_step
 site_step_fn site_step_restore, site_step_live_restore, site_step_release, site_step_start, site_step_finish;
 site_step_fn site_step_verify, site_step_isolate;
 
+/* Backs up all guests that are at the site. */
+ATL_MUST_CHECK enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err);
 /* Finds the old guest at a site that was lost. Its node is NULL if the site no longer has it. */
 ATL_MUST_CHECK enum atl_code site_member_find_old(struct site_run *run,
                                                   const Atoll__Recovery__V1__Member *member,
                                                   const struct atl_map *guests, struct site_guest *ret_old,
                                                   struct atl_error *err);
-/* Stops and locks the old guest at a site that was lost. guests: the index of the site. */
+/* Stops and locks that guest. The caller saves the member. guests: the index of the site. */
 ATL_MUST_CHECK enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
                                                const struct atl_map *guests, struct atl_error *err);
 
@@ -205,10 +240,13 @@ ATL_MUST_CHECK enum atl_code site_storage_list_backups(
 /* For a return, sets the storage that leads to the other site's store. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code site_sync_check(struct site_run *run, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
+/* Reports a job that fails, has no schedule, or fills another namespace than the plan reads. */
+void site_sync_review(struct site_run *run);
 /* Returns the schedule of the job, or NULL. */
 ATL_MUST_CHECK enum atl_code site_sync_read_schedule(struct site_run *run, const char **ret_schedule,
                                                      struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err);
+/* Gives the job its schedule back, and does not save the state. */
 ATL_MUST_CHECK enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err);
 /* If the plan's storage leads to a bucket that one of the hosts has attached, reads its newest backups. */
 ATL_MUST_CHECK enum atl_code site_sync_refresh(struct site_run *run, const struct site_hosts *hosts,
@@ -224,6 +262,9 @@ ATL_MUST_CHECK enum atl_code site_preview_deletion(struct atl_oneshot *call, con
 
 /* --- verbs.c --- */
 
+/* Returns the index of the site. */
+ATL_MUST_CHECK enum atl_code site_run_read_site(struct site_run *run, struct atl_map *ret_guests,
+                                                struct atl_error *err);
 /* Stops and locks all old guests that need it. Fails if the site does not answer. */
 ATL_MUST_CHECK enum atl_code site_run_fence(struct site_run *run, struct atl_error *err);
 /* Does the work of run->verb, and writes its report. Outside a task, only a check is possible. */

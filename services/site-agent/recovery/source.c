@@ -14,9 +14,10 @@ static enum atl_code start_backup(struct site_run *run, struct site_guest_run *g
 {
     const char *upid = NULL;
     struct atl_arena *arena = &run->scratch;
+    const char *outward = run->verb == SITE_REHEARSE ? "Rehearsal" : "Move";
     const char *purpose = run->verb == SITE_RETURN
                               ? atl_arena_format(arena, SITE_RETURN_NOTE, guest_run->member->vmid)
-                              : "Move";
+                              : outward;
     const char *note = atl_arena_format(arena, "%s, recovery plan %s", is_rescue ? SITE_RESCUE_NOTE : purpose,
                                         run->plan->plan);
     Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
@@ -58,6 +59,23 @@ enum atl_code site_step_backup(struct site_run *run, struct site_guest_run *gues
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' does not list its new backup",
                         run->write_storage);
     guest_run->backup = guest_run->report->backup = backup;
+    guest_run->backup_time = newest->ctime;
+    return ATL_OK;
+}
+
+enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err)
+{
+    struct atl_map guests = {0};
+    ATL_TRY(site_api_index_guests(&run->there, &guests, err));
+    for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        const struct site_guest guest = site_guest_find(&run->there, &guests, guest_run->member->vmid);
+        if (guest_run->steps == 0 || guest.node == NULL)
+            continue;
+        atl_task_log(run->call->task, "guest %" PRIu32 ": backup", guest.vmid);
+        ATL_TRY(start_backup(run, guest_run, &guest, false, err));
+        ATL_TRY(site_api_wait_task(&run->there, ATL_STEAL(guest_run->task), err));
+    }
     return ATL_OK;
 }
 
@@ -161,12 +179,9 @@ enum atl_code site_step_switch(struct site_run *run, struct site_guest_run *gues
         pb_recovery_guest_report_set_data_age(guest_run->report, 0);
     }
 
-    pb_recovery_member_set_is_here(member, run->verb != SITE_RETURN);
-    pb_recovery_member_set_is_unsettled(member, true);
-    pb_recovery_member_set_needs_rescue(member, member->is_here);
-    pb_recovery_member_set_needs_fence(member, run->verb == SITE_RECOVER);
-    pb_recovery_member_set_runs(member, member->runs || run->verb == SITE_RECOVER);
-    pb_recovery_member_set_restoring(member, is_live ? guest_run->backup : NULL);
+    site_history_forget_copy(run->state, member);
+    site_guard_switch(member, (struct site_switch){run->verb, run->options->before, guest_run->backup_time,
+                                                   is_live ? guest_run->backup : NULL});
     ATL_TRY(site_run_save(run, err));
     pb_recovery_guest_report_set_place(guest_run->report, member->is_here ? "here" : "there");
     return ATL_OK;
@@ -238,7 +253,7 @@ enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Membe
                          member->vmid);
     }
     member->needs_fence = false;
-    return site_run_save(run, err);
+    return ATL_OK;
 }
 
 enum atl_code site_step_rescue(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)

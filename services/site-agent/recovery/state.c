@@ -195,6 +195,22 @@ void site_report_note(struct site_run *run, const char *format, ...)
                                      atl_arena_strdup(run->call->arena, text));
 }
 
+void site_report_difference(struct site_run *run, const char *format, ...)
+{
+    char text[ATL_TEXT_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+
+    Atoll__Recovery__V1__Report *report = run->report;
+    if (report->n_differences < NOTES_MAX &&
+        !ATL_TEXTS_HAVE(report->differences, report->n_differences, text))
+        pb_recovery_report_add_differences(report, run->call->arena, &run->difference_capacity,
+                                           atl_arena_strdup(run->call->arena, text));
+    site_report_note(run, "%s", text);
+}
+
 void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run, const char *text)
 {
     guest_run->steps = 0;

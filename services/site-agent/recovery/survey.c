@@ -37,13 +37,15 @@ void site_run_list_guest_runs(struct site_run *run)
         Atoll__Recovery__V1__Member *member = run->state->members[i];
         const Atoll__Recovery__V1__GroupSlot *slot = site_plan_group(run->plan, member);
         Atoll__Recovery__V1__GuestReport *report = pb_recovery_guest_report_new(arena);
-        run->guest_runs[i] =
-            (struct site_guest_run){.member = member,
-                                    .report = report,
-                                    .group = slot != NULL ? slot->value : NULL,
-                                    .rank = slot != NULL ? (int)slot->index : SITE_LAST_GROUP,
-                                    .steps = site_plan_steps(run->verb, member, run->options->live),
-                                    .down_since = run->report->head->started};
+        const bool is_asked = run->only_guests == NULL ||
+                              site_list_has(run->only_guests, site_format_id(&run->scratch, member->vmid));
+        run->guest_runs[i] = (struct site_guest_run){
+            .member = member,
+            .report = report,
+            .group = slot != NULL ? slot->value : NULL,
+            .rank = slot != NULL ? (int)slot->index : SITE_LAST_GROUP,
+            .steps = is_asked ? site_plan_steps(run->verb, member, run->options->live) : 0,
+            .down_since = run->report->head->started};
 
         report->name = member->name;
         report->type = member->type;
@@ -59,6 +61,12 @@ void site_run_list_guest_runs(struct site_run *run)
     run->report->guests = atl_arena_array(arena, Atoll__Recovery__V1__GuestReport *, run->count + 1);
     for (size_t i = 0; i < run->count; i++)
         run->report->guests[i] = run->guest_runs[i].report;
+}
+
+bool site_guest_run_overwrites(const struct site_guest_run *guest_run)
+{
+    return guest_run->has_copy &&
+           (guest_run->steps & (SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_LIVE_RESTORE))) != 0;
 }
 
 enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run, const char *node,
@@ -79,31 +87,64 @@ enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
     return ATL_OK;
 }
 
+static const Atoll__Storage__V1__ContentRow *find_backup(const struct survey *survey,
+                                                         const struct site_guest_run *guest_run,
+                                                         int64_t before)
+{
+    return site_guard_find_backup(survey->backups, guest_run->member, survey->run->plan->settings->id_offset,
+                                  before, &survey->run->scratch);
+}
+
+static void skip_guest(struct site_guest_run *guest_run)
+{
+    guest_run->steps = 0;
+    pb_recovery_guest_report_set_state(guest_run->report, "skipped");
+}
+
+/* Skips a guest that has moved here without the plan, or that did not exist at the time of the recovery. */
+static void skip_if_needless(const struct survey *survey, struct site_guest_run *guest_run)
+{
+    struct site_run *run = survey->run;
+    const Atoll__Recovery__V1__Member *member = guest_run->member;
+    const int64_t before = run->options->before;
+    if (before != 0 && site_history_came_after(run->state, member, before) &&
+        find_backup(survey, guest_run, before) == NULL) {
+        site_report_note(run, "guest %" PRIu32 " came after that time, and is left out", member->vmid);
+        skip_guest(guest_run);
+    }
+    for (size_t i = 0; run->verb != SITE_REHEARSE && i < survey->target_guests.count; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = survey->target_guests.items[i].value;
+        if (row->vmid == guest_run->target.vmid || !atl_text_is(row->status, "running") ||
+            site_member_match(member, row->identity, false) != ATL_GUEST_SAME)
+            continue;
+        site_report_difference(run,
+                               "guest %" PRIu32 " already runs here as guest %" PRIu32 ", and is left out",
+                               member->vmid, row->vmid);
+        skip_guest(guest_run);
+    }
+}
+
 static enum atl_code choose_backup(struct survey *survey, struct site_guest_run *guest_run,
                                    struct site_guest_settings *ret_settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
     Atoll__Recovery__V1__Member *member = guest_run->member;
-    const struct site_backup_choice own = {member->vmid, member->type[0] != '\0' ? member->type : NULL,
-                                           run->options->before, member};
-    const Atoll__Storage__V1__ContentRow *backup = site_plan_choose_backup(survey->backups, own);
-    /* A return leaves its last backup under the id that the guest had here. */
-    const struct site_backup_choice local = {member->vmid + run->plan->settings->id_offset, member->type,
-                                             own.before, member};
-    const Atoll__Storage__V1__ContentRow *returned = site_plan_choose_backup(survey->backups, local);
-    const char *note = atl_arena_format(&run->scratch, SITE_RETURN_NOTE, member->vmid);
-    if (returned != NULL && atl_text_begins(returned->notes ?: "", note) &&
-        (backup == NULL || returned->ctime > backup->ctime) &&
-        site_run_find_member(run, member->vmid + run->plan->settings->id_offset) == NULL)
-        backup = returned;
-    if (backup == NULL &&
-        site_plan_choose_backup(survey->backups,
-                                (struct site_backup_choice){own.vmid, own.type, own.before, NULL}) != NULL)
+    const struct site_backup_choice any = {.vmid = member->vmid,
+                                           .type = member->type[0] != '\0' ? member->type : NULL,
+                                           .before = run->options->before};
+    const Atoll__Storage__V1__ContentRow *backup = find_backup(survey, guest_run, any.before);
+    if (backup == NULL && site_plan_choose_backup(survey->backups, any) != NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL,
                         "the backups with its id on storage '%s' are of another guest", run->read_storage);
     if (backup == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' has no usable backup of it%s",
                         run->read_storage, run->options->has_before ? " before that time" : "");
+    const Atoll__Storage__V1__ContentRow *older = find_backup(survey, guest_run, backup->ctime);
+    if (older != NULL && run->verb == SITE_RECOVER)
+        guest_run->remedy = atl_arena_format(run->call->arena,
+                                             "; if the backup is damaged, before=%" PRId64
+                                             " takes the one before, which loses %" PRId64 " more minutes",
+                                             backup->ctime, (backup->ctime - older->ctime + 59) / 60);
     pb_recovery_member_set_type(member, atl_text_is(backup->subtype, "lxc") ? "lxc" : "qemu");
     guest_run->report->type = member->type;
     guest_run->steps = site_plan_steps(run->verb, member, run->options->live);
@@ -140,16 +181,10 @@ static bool reaches_backups(struct survey *survey, const struct site_api *api, c
     return !survey->has_failed_list;
 }
 
-static enum atl_guest_match match_guest(const struct site_guest_run *guest_run,
-                                        const struct site_guest *guest)
-{
-    return site_member_match(guest_run->member, guest->identity, guest->api->site == NULL);
-}
-
 static enum atl_code check_same_guest(const struct site_guest_run *guest_run, const struct site_guest *guest,
                                       struct atl_error *err)
 {
-    if (match_guest(guest_run, guest) != ATL_GUEST_OTHER)
+    if (site_member_match(guest_run->member, guest->identity, guest->api->site == NULL) != ATL_GUEST_OTHER)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "the id %" PRIu32 " %s belongs to another guest now", guest->vmid,
                     guest->api->site == NULL ? "here" : "at the site");
@@ -197,8 +232,8 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
                 run->preview,
                 (struct atl_preview_item){.code = "site-volume", .vmid = member->vmid, .name = device->key});
         else if (device->is_left_out)
-            site_report_note(run, "%s of guest %" PRIu32 " is not part of its backups", device->key,
-                             member->vmid);
+            site_report_difference(run, "%s of guest %" PRIu32 " is not part of its backups", device->key,
+                                   member->vmid);
         if (atl_text_begins(device->key, "unused"))
             continue;
         ATL_PUSH(arena, &guest_run->devices, *device);
@@ -218,6 +253,53 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
     return ATL_OK;
 }
 
+/* Returns ATL_OK if the run may take the guest that has the id at its target. */
+static enum atl_code judge_occupant(const struct survey *survey, struct site_guest_run *guest_run,
+                                    const char *tags, struct atl_error *err)
+{
+    struct site_run *run = survey->run;
+    const uint32_t vmid = guest_run->target.vmid;
+    const Atoll__Storage__V1__ContentRow *newest =
+        survey->from == NULL ? find_backup(survey, guest_run, 0) : NULL;
+    const struct site_occupant occupant = {
+        guest_run->target.type,   guest_run->target.identity, site_list_has(tags, run->standby_tag),
+        run->verb != SITE_RETURN, survey->from == NULL,       newest != NULL ? newest->ctime : 0,
+        run->options->before};
+    switch (site_guard_judge(guest_run->member, &occupant)) {
+    case SITE_IS_STRANGER:
+        return atl_fail(err, ATL_E_EXISTS, NULL, "another guest has the id %" PRIu32 " at the target; %s",
+                        vmid, run->verb == SITE_RETURN ? "move or delete it" : "give the plan an id-offset");
+    case SITE_IS_OTHERS_COPY:
+        return atl_fail(
+            err, ATL_E_EXISTS, NULL,
+            "the copy %" PRIu32 " at the target is of another guest; keep it elsewhere, or delete it", vmid);
+    case SITE_IS_ONLY_COPY:
+        return atl_fail(err, ATL_E_EXISTS, NULL,
+                        "the copy %" PRIu32
+                        " has newer data than any backup here; keep it elsewhere, or delete it",
+                        vmid);
+    case SITE_IS_NEWER:
+        site_report_note(
+            run, "the copy %" PRIu32 " has newer data than any backup here, so a recovery starts it as it is",
+            vmid);
+        guest_run->steps &= ~(SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_LIVE_RESTORE));
+        guest_run->backup_time = guest_run->member->copy_time;
+        guest_run->report->data_age = run->report->head->started - guest_run->backup_time;
+        guest_run->report->backup = NULL;
+        break;
+    case SITE_MAY_BE_COPY:
+        site_report_note(run,
+                         "the plan cannot be sure that the guest %" PRIu32
+                         ", which it overwrites, is a copy of guest %" PRIu32,
+                         vmid, guest_run->member->vmid);
+        break;
+    case SITE_IS_COPY:
+        break;
+    }
+    guest_run->has_copy = true;
+    return ATL_OK;
+}
+
 static enum atl_code check_target_id(const struct survey *survey, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
@@ -225,24 +307,7 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
     if (guest_run->target.node == NULL)
         return ATL_OK;
     ATL_TRY(site_guest_read_settings(&guest_run->target, false, &settings, err));
-    guest_run->has_copy = site_list_has(settings.tags, survey->run->standby_tag) &&
-                          strcmp(guest_run->target.type, guest_run->member->type) == 0;
-    if (!guest_run->has_copy)
-        return atl_fail(err, ATL_E_EXISTS, NULL, "another guest has the id %" PRIu32 " at the target; %s",
-                        guest_run->target.vmid,
-                        survey->run->verb == SITE_RETURN ? "move or delete it"
-                                                         : "give the plan an id-offset");
-
-    if (match_guest(guest_run, &guest_run->target) == ATL_GUEST_OTHER)
-        return atl_fail(err, ATL_E_EXISTS, NULL,
-                        "the copy %" PRIu32
-                        " at the target is of another guest; keep it elsewhere, or delete it",
-                        guest_run->target.vmid);
-    if (match_guest(guest_run, &guest_run->target) == ATL_GUEST_UNSURE)
-        site_report_note(survey->run,
-                         "the plan cannot be sure that the guest %" PRIu32
-                         ", which it overwrites, is a copy of guest %" PRIu32,
-                         guest_run->target.vmid, guest_run->member->vmid);
+    ATL_TRY(judge_occupant(survey, guest_run, settings.tags, err));
 
     /* A container keeps such a volume as an unused one. */
     const struct site_devices old =
@@ -269,7 +334,7 @@ static enum atl_code check_snapshots(const struct survey *survey, struct site_gu
         site_report_note(survey->run,
                          "the snapshots of guest %" PRIu32 " stay behind, and a move back has to delete them",
                          guest_run->member->vmid);
-    if (!guest_run->has_copy)
+    if (!site_guest_run_overwrites(guest_run))
         return ATL_OK;
 
     ATL_TRY(atl_guest_list_snapshots(SITE_GUEST(&guest_run->target), &list, err));
@@ -350,6 +415,44 @@ static enum atl_code check_start(struct site_run *run, const struct site_guest_r
     return ATL_OK;
 }
 
+static const char *find_pool(const struct survey *survey, const struct atl_map *guests, uint32_t vmid)
+{
+    const Atoll__Cluster__V1__ResourcesRow *row =
+        atl_map_get(guests, site_format_id(&survey->run->scratch, vmid));
+    return row != NULL && row->pool != NULL && row->pool[0] != '\0'
+               ? atl_arena_strdup(survey->run->call->arena, row->pool)
+               : NULL;
+}
+
+static void find_pools(const struct survey *survey, struct site_guest_run *guest_run)
+{
+    const struct site_run *run = survey->run;
+    const bool is_back = run->verb == SITE_RETURN;
+    const char *pool = is_back ? find_pool(survey, &survey->source_guests, guest_run->report->local_vmid)
+                               : guest_run->member->pool;
+    guest_run->pool = site_pool_map(run->plan->settings->pool_map, pool, is_back, run->call->arena);
+    guest_run->target_pool = find_pool(survey, &survey->target_guests, guest_run->target.vmid);
+    guest_run->is_new = guest_run->target.node == NULL;
+}
+
+/* A guest that was created here is no member, although it has the pool or the tag of the plan. */
+static void report_stragglers(const struct survey *survey)
+{
+    struct site_run *run = survey->run;
+    const struct site_members guests = site_members_read(&survey->source_guests, &run->scratch);
+    for (size_t i = 0; i < guests.count; i++) {
+        Atoll__Recovery__V1__Member guest = *guests.items[i];
+        const uint32_t vmid = guest.vmid;
+        if (site_run_find_member(run, vmid - run->plan->settings->id_offset) != NULL)
+            continue;
+        guest.vmid = 0;
+        pb_recovery_member_set_pool(
+            &guest, site_pool_map(run->plan->settings->pool_map, guest.pool, true, &run->scratch));
+        if (site_plan_selects(run->plan, &guest))
+            site_report_note(run, "guest %" PRIu32 " did not come with the plan, so it stays here", vmid);
+    }
+}
+
 static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *guest_run,
                                   struct atl_error *err)
 {
@@ -366,6 +469,11 @@ static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *
     guest_run->target =
         site_guest_find(survey->to, &survey->target_guests,
                         run->verb == SITE_RETURN ? guest_run->member->vmid : guest_run->report->local_vmid);
+    find_pools(survey, guest_run);
+    if (!has_arrived && survey->from == NULL)
+        skip_if_needless(survey, guest_run);
+    if (guest_run->steps == 0)
+        return ATL_OK;
     if (has_arrived && (guest_run->target.node != NULL || guest_run->member->restoring == NULL)) {
         guest_run->has_copy = true;
         return guest_run->member->restoring == NULL ? check_same_guest(guest_run, &guest_run->target, err)
@@ -472,6 +580,8 @@ enum atl_code site_run_survey(struct site_run *run, struct atl_error *err)
         survey.from = run->verb == SITE_MOVE ? &run->there : &run->here;
     ATL_TRY(read_sites(&survey, err));
     ATL_TRY(check_other_plans(run, err));
+    if (run->verb == SITE_RETURN)
+        report_stragglers(&survey);
 
     for (size_t i = 0; i < run->count; i++) {
         struct site_guest_run *guest_run = &run->guest_runs[i];

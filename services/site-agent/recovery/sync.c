@@ -107,12 +107,51 @@ enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err)
 
 enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err)
 {
-    if (run->plan->settings->sync == NULL || run->state->paused_schedule == NULL || site_run_has_moved(run))
+    if (run->plan->settings->sync == NULL || run->state->paused_schedule == NULL)
         return ATL_OK;
     ATL_TRY(set_schedule(run, run->state->paused_schedule, err));
     run->state->paused_schedule = NULL;
-    atl_task_log(run->call->task, "the sync job %s has its schedule again", run->plan->settings->sync);
-    return site_run_save(run, err);
+    if (run->call->task != NULL)
+        atl_task_log(run->call->task, "the sync job %s has its schedule again", run->plan->settings->sync);
+    return ATL_OK;
+}
+
+static const char *name_namespace(const char *ns)
+{
+    return ns != NULL && ns[0] != '\0' ? ns : "/";
+}
+
+static void review_namespace(struct site_run *run, const Atoll__Datastore__V1__Sync *job)
+{
+    const Atoll__Storage__V1__Config *remote = NULL;
+    const Atoll__Storage__V1__Config *own = NULL;
+    /* With remote-ns, the job may fill a whole tree of namespaces. */
+    if (job->s3 || job->settings->remote_ns != NULL ||
+        site_storage_read(&run->here, job->remote ?: "", &remote, NULL) != ATL_OK ||
+        site_storage_read(&run->here, run->plan->storage, &own, NULL) != ATL_OK)
+        return;
+    const char *filled = name_namespace(job->settings->ns ?: remote->namespace_);
+    const char *shown = name_namespace(own->namespace_);
+    if (strcmp(filled, "/") != 0 && strcmp(filled, shown) != 0 &&
+        !atl_text_begins(shown, atl_arena_format(&run->scratch, "%s/", filled)))
+        site_report_difference(run, "the sync job %s fills the namespace %s, but storage '%s' shows %s",
+                               run->plan->settings->sync, filled, run->plan->storage, shown);
+}
+
+void site_sync_review(struct site_run *run)
+{
+    const Atoll__Datastore__V1__Sync *job = NULL;
+    const char *name = run->plan->settings->sync;
+    if (name == NULL || read_job(run, &job, NULL) != ATL_OK || job->settings == NULL)
+        return; /* site_sync_check() reports that */
+    review_namespace(run, job);
+    if (run->state->paused_schedule != NULL)
+        return;
+    if (job->last_failure != NULL)
+        site_report_difference(run, "the last run of the sync job %s has not copied all backups: %s", name,
+                               job->last_failure);
+    if (job->settings->schedule == NULL || job->settings->schedule[0] == '\0')
+        site_report_difference(run, "the sync job %s has no schedule", name);
 }
 
 static enum atl_code refresh_bucket(struct site_run *run, const char *node, const char *name,

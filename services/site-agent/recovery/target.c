@@ -113,6 +113,31 @@ static enum atl_code record_copy(struct site_run *run, const struct site_guest_r
     return site_run_save(run, err);
 }
 
+/* Starts the checks of a start on the copy of a guest that runs, before the run stops any guest. */
+static enum atl_code check_copy(struct site_guest_run *guest_run, struct atl_error *err)
+{
+    const struct atl_client *client = site_guest_client(&guest_run->target);
+    const struct atl_guest_ref copy = site_guest_ref(&guest_run->target);
+    const char *upid = NULL;
+    bool runs = false;
+    ATL_TRY(site_guest_runs(&guest_run->source, &runs, err));
+    if (!runs)
+        return ATL_OK;
+    const enum atl_code code =
+        copy.is_container
+            ? atl_client_start_task(client,
+                                    ATL_REQUEST(lxc_v1_Lxc_CheckStart,
+                                                ATL_GUEST_REQUEST(lxc_check_start_request, client, copy)),
+                                    &upid, err)
+            : atl_client_start_task(client,
+                                    ATL_REQUEST(qemu_v1_Qemu_CheckStart,
+                                                ATL_GUEST_REQUEST(qemu_check_start_request, client, copy)),
+                                    &upid, err);
+    if (code == ATL_OK)
+        site_guest_run_await(guest_run, guest_run->target.api, upid);
+    return code == ATL_E_UNIMPLEMENTED ? ATL_OK : code;
+}
+
 enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     if (run->verb == SITE_REHEARSE) {
@@ -121,12 +146,17 @@ enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *gue
                    ? start_restore(run, guest_run, (struct restore){.description = mark}, err)
                    : ATL_OK;
     }
-    if (guest_run->turn == 0)
+    if (guest_run->turn == 0) {
+        site_history_forget_copy(run->state, guest_run->member);
+        ATL_TRY(site_run_save(run, err));
         return start_restore(run, guest_run, (struct restore){.is_over_copy = guest_run->has_copy}, err);
+    }
     guest_run->has_copy = true;
     guest_run->copied = guest_run->backup;
-    ATL_TRY(site_guest_hold(run, &guest_run->target, err));
-    return record_copy(run, guest_run, err);
+    ATL_TRY(record_copy(run, guest_run, err));
+    if (guest_run->turn == 1 && (guest_run->steps & SITE_STEP(SITE_COPY_AHEAD)) != 0)
+        ATL_TRY(check_copy(guest_run, err));
+    return guest_run->task != NULL ? ATL_OK : site_guest_hold(run, &guest_run->target, err);
 }
 
 /* An earlier run may have left a restore that still runs, that has failed, or that is complete. */
@@ -186,8 +216,7 @@ enum atl_code site_step_release(struct site_run *run, struct site_guest_run *gue
 {
     if (guest_run->live_task == NULL) /* a live restore locks the guest until its end */
         ATL_TRY(restore_settings(run, guest_run, err));
-    if (guest_run->member->is_here)
-        site_needs_attach(run, guest_run);
+    site_needs_attach(run, guest_run);
     if (!guest_run->member->runs)
         guest_run->steps &= ~(SITE_STEP(SITE_START) | SITE_STEP(SITE_VERIFY));
     return ATL_OK;

@@ -1,4 +1,6 @@
 /* The order of the work in check, rehearse, move, recover and return. */
+#include <stdlib.h>
+
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "pure/text.h"
@@ -56,8 +58,8 @@ static enum atl_code pull_and_restore(struct site_run *run, enum site_step step,
 static enum atl_code carry_guests(struct site_run *run, struct atl_error *err)
 {
     ATL_TRY(check_guests(run, err));
-    if (run->verb == SITE_MOVE)
-        ATL_TRY(site_needs_create(run, err));
+    if (has_step(run, SITE_SWITCH))
+        ATL_TRY(site_needs_carry(run, err));
     ATL_TRY(advance_all(run, SITE_ALL_GROUPS, SITE_BACKUP_AHEAD, err));
     ATL_TRY(pull_and_restore(run, SITE_COPY_AHEAD, err));
 
@@ -99,7 +101,7 @@ static enum atl_code move_guests(struct site_run *run, struct atl_error *err)
     struct atl_error error = {0};
     if (run->verb == SITE_RETURN && site_sync_pull(run, &error) != ATL_OK)
         site_report_note(run, "this site lacks the backups of the return: %s", error.text);
-    return site_sync_resume(run, err);
+    return site_run_has_moved(run) ? ATL_OK : site_sync_resume(run, err);
 }
 
 /* --- the other verbs --- */
@@ -132,7 +134,8 @@ static enum atl_code recover_guests(struct site_run *run, struct atl_error *err)
 {
     struct atl_error error = {0};
     shield_backups(run);
-    ATL_TRY(site_needs_create(run, err));
+    if (has_step(run, SITE_SWITCH))
+        ATL_TRY(site_needs_carry(run, err));
     ATL_TRY(site_run_advance(run, SITE_ALL_GROUPS, SITE_SWITCH, err));
     if (site_run_fence(run, &error) != ATL_OK)
         site_report_note(run, "the old guests can start at the lost site until Atoll can lock them: %s",
@@ -169,19 +172,25 @@ static enum atl_code rehearse_guests(struct site_run *run, struct atl_error *err
 
 /* --- the frame --- */
 
-enum atl_code site_run_fence(struct site_run *run, struct atl_error *err)
+enum atl_code site_run_read_site(struct site_run *run, struct atl_map *ret_guests, struct atl_error *err)
 {
-    struct atl_map guests = {0};
     const Atoll__Site__V1__SiteRow *link = NULL;
     ATL_TRY(site_api_read_link(&run->there, &link, err));
     run->site_is_atoll = atl_text_is(link->type, "atoll");
-    ATL_TRY(site_api_index_guests(&run->there, &guests, err));
+    return site_api_index_guests(&run->there, ret_guests, err);
+}
+
+enum atl_code site_run_fence(struct site_run *run, struct atl_error *err)
+{
+    struct atl_map guests = {0};
+    ATL_TRY(site_run_read_site(run, &guests, err));
 
     enum atl_code code = ATL_OK;
     for (size_t i = 0; run->preview == NULL && i < run->state->n_members; i++) {
         Atoll__Recovery__V1__Member *member = run->state->members[i];
         struct atl_error error = {0};
-        if (member->needs_fence && site_member_fence(run, member, &guests, &error) != ATL_OK)
+        if (member->needs_fence && (site_member_fence(run, member, &guests, &error) != ATL_OK ||
+                                    site_run_save(run, &error) != ATL_OK))
             code = atl_fail(err, ATL_E_STATE, NULL, "cannot lock the old guest %" PRIu32 ": %s", member->vmid,
                             error.text);
     }
@@ -213,25 +222,51 @@ static enum atl_code check_encryption(struct site_run *run, struct atl_error *er
                     here_encrypts ? "" : " at the other site");
 }
 
-static enum atl_code prepare_run(struct site_run *run, struct atl_error *err)
+static enum atl_code check_only_guests(struct site_run *run, struct atl_error *err)
+{
+    const struct atl_list ids = atl_list_from_text(run->only_guests, &run->scratch);
+    for (size_t i = 0; i < ids.count; i++)
+        if (site_run_find_member(run, (uint32_t)strtoul(ids.items[i], NULL, 10)) == NULL)
+            return atl_fail(err, ATL_E_ABSENT, "guests",
+                            "the plan has no guest %s; give the ids that they have at site '%s'",
+                            ids.items[i], run->plan->site);
+    return ATL_OK;
+}
+
+/* Ends what earlier runs have left. */
+static enum atl_code settle_plan(struct site_run *run, struct atl_error *err)
 {
     struct atl_error error = {0};
-    const bool needs_site = run->verb == SITE_MOVE || run->verb == SITE_RETURN;
-    if (needs_site)
+    if (run->verb == SITE_MOVE || run->verb == SITE_RETURN)
         ATL_TRY(site_run_fence(run, err));
     if (run->verb == SITE_RETURN && !run->site_is_atoll)
         return atl_fail(err, ATL_E_STATE, NULL, "guests can return only to a site that runs Atoll");
     if (run->verb != SITE_CHECK && run->preview == NULL && site_rehearsal_remove(run, &error) != ATL_OK &&
         run->verb == SITE_REHEARSE)
         return atl_fail_from(err, &error, "cannot remove the last rehearsal: %s", error.text);
+    return ATL_OK;
+}
 
+static enum atl_code prepare_run(struct site_run *run, struct atl_error *err)
+{
+    ATL_TRY(settle_plan(run, err));
     ATL_TRY(site_members_refresh(run, err));
     site_run_list_guest_runs(run);
-    if (needs_site)
+    ATL_TRY(check_only_guests(run, err));
+    if (run->wants_fresh_backups) {
+        ATL_TRY(site_run_back_up(run, err));
+        ATL_TRY(site_sync_pull(run, err));
+    }
+    if (run->verb == SITE_CHECK) {
+        site_claims_review(run);
+        site_sync_review(run);
+    }
+    if (run->verb == SITE_MOVE || run->verb == SITE_RETURN)
         ATL_TRY(site_sync_check(run, err));
     if (run->verb == SITE_RETURN && has_step(run, SITE_BACKUP))
         ATL_TRY(check_encryption(run, err));
-    return site_run_survey(run, err);
+    ATL_TRY(site_run_survey(run, err));
+    return run->verb != SITE_REHEARSE ? site_needs_compare(run, err) : ATL_OK;
 }
 
 static enum atl_code do_work(struct site_run *run, struct atl_error *err)
@@ -240,7 +275,6 @@ static enum atl_code do_work(struct site_run *run, struct atl_error *err)
     run->here.patience = PATIENCE;
     run->there.patience = run->verb == SITE_MOVE || run->verb == SITE_RETURN ? PATIENCE : 0;
     if (run->verb == SITE_CHECK) {
-        site_needs_review(run);
         mark_passed(run, NULL);
         return site_sync_check(run, err);
     }

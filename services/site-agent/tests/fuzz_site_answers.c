@@ -62,7 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const Atoll__Storage__V1__ListContentReply *backups =
         read_reply(&atl_rpc_storage_v1_Storage_ListContent, text, &arena);
     if (backups != NULL)
-        (void)site_plan_choose_backup(backups, (struct site_backup_choice){100, NULL, 0, NULL});
+        (void)site_plan_choose_backup(backups, (struct site_backup_choice){.vmid = 100});
     read_guest(size % 2 == 0, text, &arena);
     (void)site_sockets_listen(text, 22);
 

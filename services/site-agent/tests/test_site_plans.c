@@ -4,7 +4,9 @@
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "core/devices.h"
-#include "core/recovery/plan.h"
+#include "core/recovery/guard.h"
+#include "core/recovery/history.h"
+#include "pure/array.h"
 #include "pure/json_write.h"
 
 static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
@@ -47,10 +49,12 @@ static void the_newest_sound_backup_counts(ATL_UNUSED void **state)
                      ATL_OK);
     const Atoll__Storage__V1__ListContentReply *backups = (const void *)reply;
     assert_string_equal(
-        site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 0, NULL})->volid, "a");
+        site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 0, NULL, NULL})->volid,
+        "a");
     assert_string_equal(
-        site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 20, NULL})->volid, "b");
-    assert_null(site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 10, NULL}));
+        site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 20, NULL, NULL})->volid,
+        "b");
+    assert_null(site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 10, NULL, NULL}));
 }
 
 static void nothing_of_a_former_guest_counts(ATL_UNUSED void **state)
@@ -70,6 +74,98 @@ static void nothing_of_a_former_guest_counts(ATL_UNUSED void **state)
     assert_int_equal(site_member_match(&known, "3", true), ATL_GUEST_UNSURE);
     site_member_inherit(&member, &known);
     assert_int_equal(site_member_match(&member, "3", true), ATL_GUEST_OTHER);
+}
+
+static void a_return_without_identities_counts_only_for_its_guest(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    char type[] = "lxc";
+    Atoll__Storage__V1__ContentRow row = {.volid = type,
+                                          .subtype = type,
+                                          .vmid = 1240,
+                                          .ctime = 1,
+                                          .notes = atl_arena_format(&arena, SITE_RETURN_NOTE, 240)};
+    const Atoll__Storage__V1__ListContentReply backups = {
+        .n_entry = 1, .entry = (Atoll__Storage__V1__ContentRow *[]){&row}};
+    assert_non_null(site_guard_find_backup(
+        &backups, &(Atoll__Recovery__V1__Member){.vmid = 240, .type = type}, 1000, 0, &arena));
+    assert_null(site_guard_find_backup(&backups, &(Atoll__Recovery__V1__Member){.vmid = 1240, .type = type},
+                                       1000, 0, &arena));
+}
+
+/* Each letter is a form. */
+static Atoll__Recovery__V1__Need *make_need(const char *kind, const char *letters, struct atl_arena *arena)
+{
+    Atoll__Recovery__V1__Need *need = pb_recovery_need_new(arena);
+    pb_recovery_need_set_kind(need, kind);
+    pb_recovery_need_set_name(need, "web");
+    for (const char *letter = letters ?: ""; *letter != '\0'; letter++)
+        pb_recovery_need_add_forms(need, arena, NULL, atl_arena_strndup(arena, letter, 1));
+    return letters != NULL ? need : NULL;
+}
+
+static void only_carried_permissions_are_revoked(ATL_UNUSED void **state)
+{
+    static const struct {
+        const char *wanted, *present, *carried;
+        bool is_back;
+        const char *result; /* granted, revoked and foreign */
+    } cases[] = {
+        {"ab", "bcd", "bc", false, "a c d"}, {"a", "", "a", false, "a  "},  {"ab", "cd", "bc", true, "a c d"},
+        {"a", "c", NULL, true, "  c"},       {"a", NULL, "a", true, "a  "},
+    };
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const struct site_need_states states = {make_need("permission", cases[i].wanted, &arena),
+                                                make_need("permission", cases[i].present, &arena),
+                                                make_need("permission", cases[i].carried, &arena)};
+        const struct site_grants grants = site_grants_merge(states, cases[i].is_back, &arena);
+        assert_string_equal(atl_arena_format(&arena, "%s %s %s", atl_list_to_text(&grants.granted, &arena),
+                                             atl_list_to_text(&grants.revoked, &arena),
+                                             atl_list_to_text(&grants.foreign, &arena)),
+                            cases[i].result);
+    }
+}
+
+static void only_untouched_objects_of_the_plan_are_updated(ATL_UNUSED void **state)
+{
+    static const struct {
+        const char *kind, *present, *carried;
+        bool is_back;
+        enum site_need_verdict verdict;
+    } cases[] = {
+        {"set", "xba", NULL, false, SITE_NEED_SAME},
+        {"security group", "xba", NULL, false, SITE_NEED_DIFFERS},
+        {"set", "xa", "xa", false, SITE_NEED_UPDATE},
+        {"set", "xc", "xa", false, SITE_NEED_DIFFERS},
+        {"set", "xa", "xa", true, SITE_NEED_DIFFERS},
+        {"pool", "xa", NULL, false, SITE_NEED_DIFFERS},
+    };
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const char *kind = cases[i].kind;
+        const struct site_need_states states = {make_need(kind, "xab", &arena),
+                                                make_need(kind, cases[i].present, &arena),
+                                                make_need(kind, cases[i].carried, &arena)};
+        assert_int_equal(site_need_judge(states, cases[i].is_back, &arena), cases[i].verdict);
+    }
+    assert_string_equal(site_pool_map("a:x,a/b:y", "a/b/c", false, &arena), "y/c");
+    assert_string_equal(site_pool_map("a:x", "xy", true, &arena), "xy");
+}
+
+static void a_flood_of_changes_pushes_no_rule_out(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Recovery__V1__State plan = pb_recovery_state();
+    const int64_t start = 2 * (int64_t)SITE_HISTORY_S;
+    for (int64_t i = 0; i < 400; i++) {
+        struct site_needs found = {0};
+        ATL_PUSH(&arena, &found, make_need("alias", "a", &arena));
+        found.items[0]->forms[0] = atl_arena_format(&arena, "%0999" PRId64, i);
+        site_history_record_needs(&plan, &found, start + i * 600, &arena);
+    }
+    assert_in_range(plan.n_former_needs, 100, 200);
+    assert_true(atl_text_ends(site_history_needs(&plan, start + 1, &arena).items[0]->forms[0], "000"));
 }
 
 static struct site_devices read_container(const char *file, struct atl_arena *arena)
@@ -122,6 +218,10 @@ int main(void)
         cmocka_unit_test(no_verb_overwrites_a_guest_at_its_own_site),
         cmocka_unit_test(the_newest_sound_backup_counts),
         cmocka_unit_test(nothing_of_a_former_guest_counts),
+        cmocka_unit_test(a_return_without_identities_counts_only_for_its_guest),
+        cmocka_unit_test(only_carried_permissions_are_revoked),
+        cmocka_unit_test(only_untouched_objects_of_the_plan_are_updated),
+        cmocka_unit_test(a_flood_of_changes_pushes_no_rule_out),
         cmocka_unit_test(devices_find_their_places_on_the_way_back),
         cmocka_unit_test(a_volume_outside_the_backup_is_noticed),
         cmocka_unit_test(a_port_counts_if_others_can_reach_it),

@@ -177,6 +177,23 @@ enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *
     return ATL_OK;
 }
 
+enum atl_code site_api_index_seen(const struct site_api *api, struct atl_map *ret_index,
+                                  struct atl_error *err)
+{
+    const struct site_api here = site_api_of(api->call, api->scratch, NULL);
+    Atoll__Site__V1__Query query = pb_site_query();
+    const Atoll__Site__V1__ResourceList *rows = NULL;
+    pb_site_query_set_site(&query, api->site);
+    pb_site_query_set_type(&query, "vm");
+    ATL_TRY(ATL_CALL(site_client(&here), site_v1_View_ListResources, &query, &rows, err));
+    *ret_index = (struct atl_map){0};
+    for (size_t i = 0; i < rows->n_entry; i++)
+        if (rows->entry[i]->row != NULL && rows->entry[i]->row->has_vmid)
+            atl_map_put(ret_index, site_format_id(api->scratch, rows->entry[i]->row->vmid),
+                        rows->entry[i]->row, api->scratch);
+    return ATL_OK;
+}
+
 struct site_guest site_guest_find(const struct site_api *api, const struct atl_map *index, uint32_t vmid)
 {
     const Atoll__Cluster__V1__ResourcesRow *row = atl_map_get(index, site_format_id(api->scratch, vmid));

@@ -70,7 +70,11 @@ ATL_MUST_CHECK enum atl_code site_guest_runs(const struct site_guest *guest, boo
 /* Maps the ids of the guests to their Atoll__Cluster__V1__ResourcesRow. */
 ATL_MUST_CHECK enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *ret_index,
                                                    struct atl_error *err);
-/* Finds a guest in that index. The texts are in the arena of the call. Its node is NULL if it is missing. */
+/* The same from the memory of the view, which keeps the last state of a site that is away. */
+ATL_MUST_CHECK enum atl_code site_api_index_seen(const struct site_api *api, struct atl_map *ret_index,
+                                                 struct atl_error *err);
+/* Finds a guest in such an index. The texts are in the arena of the call. Its node is NULL if it is missing.
+ */
 struct site_guest site_guest_find(const struct site_api *api, const struct atl_map *index, uint32_t vmid);
 ATL_MUST_CHECK enum atl_code site_api_list_nodes(const struct site_api *api,
                                                  const Atoll__Cluster__V1__ListNodesReply **ret_nodes,

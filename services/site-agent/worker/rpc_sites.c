@@ -166,6 +166,24 @@ static enum atl_code check_site(struct atl_oneshot *call, struct atl_change *cha
     return ATL_OK;
 }
 
+/* A task does not name all sites that it uses, so each of these holds all links. */
+static enum atl_code check_unused(struct atl_oneshot *call, struct atl_error *err)
+{
+    const struct site_api here = site_api_of(call, call->arena, NULL);
+    const Atoll__Cluster__V1__ListTasksReply *tasks = NULL;
+    ATL_TRY(ATL_CALL(site_client(&here), cluster_v1_Cluster_ListTasks,
+                     pb_cluster_list_tasks_request_new(call->arena), &tasks, err));
+    for (size_t i = 0; i < tasks->n_entry; i++) {
+        struct atl_upid parts;
+        struct site_progress progress = {0};
+        const char *upid = tasks->entry[i]->upid ?: "";
+        if (atl_upid_from_text(upid, &parts, NULL) == ATL_OK && atl_text_begins(parts.type, "site") &&
+            site_task_poll(&here, upid, &progress, NULL) == ATL_OK && !progress.has_ended)
+            return atl_fail(err, ATL_E_STATE, NULL, "the task %s may use the link; wait for its end", upid);
+    }
+    return ATL_OK;
+}
+
 static enum atl_code change_site(struct atl_oneshot *call, const void *in, struct atl_error *err)
 {
     struct site_file sites;
@@ -175,8 +193,7 @@ static enum atl_code change_site(struct atl_oneshot *call, const void *in, struc
                                 .type = call->rpc->verb == ATL_POST ? "atoll" : NULL};
     ATL_TRY(site_file_read(call, &site_collection, &sites, err));
     ATL_TRY(atl_objects_change(&sites.objects, &change, err));
-    if (change.after != NULL)
-        ATL_TRY(check_site(call, &change, err));
+    ATL_TRY(change.after != NULL ? check_site(call, &change, err) : check_unused(call, err));
 
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);

@@ -341,6 +341,18 @@ static void log_plan(struct atl_task *task, const struct move *move, const char 
     }
 }
 
+/* A move that only warns may have left its guest stopped. */
+static void pass_warnings_on(struct atl_task *task, const struct site_api *api, const char *upid)
+{
+    const Atoll__Task__V1__GetStatusReply *status = NULL;
+    if (atl_client_read_task(site_client(api), upid, &status, NULL) == ATL_OK &&
+        atl_outcome_from_text(status->exitstatus ?: "") == ATL_OUTCOME_WARNINGS)
+        atl_task_warn(
+            task,
+            "the task %s at site '%s' has ended with warnings; read its log, and check that the guest runs",
+            upid, api->site ?: SITE_LOCAL);
+}
+
 static enum atl_code transfer_guest(struct atl_task *task, struct move *move, struct atl_error *err)
 {
     const struct site_api *caller = move->is_import ? &move->to.api : &move->from.api;
@@ -355,6 +367,13 @@ static enum atl_code transfer_guest(struct atl_task *task, struct move *move, st
     }
     if (code == ATL_OK && move->is_import)
         log_plan(task, move, upid);
+    if (code == ATL_OK && !move->is_import)
+        pass_warnings_on(task, caller, upid);
+    if (upid != NULL && !move->is_import && (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE))
+        atl_task_log(task,
+                     "if the target has no guest %" PRIu32
+                     " when the source is back, unlock and start guest %" PRIu32 " there",
+                     move->proposal->target_vmid, move->guest.vmid);
     if (code != ATL_OK && move->in->address == NULL)
         atl_task_log(task, "the move used the proposed address %s; the option 'address' sets another one",
                      move->address.authority);

@@ -174,6 +174,19 @@ void site_member_inherit(Atoll__Recovery__V1__Member *member, const Atoll__Recov
     /* The copy of the former guest must not count as one of the new guest. */
     const bool is_replaced = site_member_match(known, member->identity, false) == ATL_GUEST_OTHER;
     member->local_identity = is_replaced ? member->identity : known->local_identity;
+    pb_recovery_member_set_copy_time(member, is_replaced ? 0 : known->copy_time);
+}
+
+/* The return of a guest writes under the id that it had here, which another guest may have at the site. */
+static bool is_of_guest(const Atoll__Storage__V1__ContentRow *backup, struct site_backup_choice choice)
+{
+    char own[64];
+    const char *notes = backup->notes ?: "";
+    (void)snprintf(own, sizeof own, SITE_RETURN_NOTE, choice.vmid);
+    if (choice.note != NULL)
+        return atl_text_begins(notes, choice.note);
+    return choice.member == NULL || !atl_text_begins(notes, SITE_RETURN_PREFIX) ||
+           atl_text_begins(notes, own);
 }
 
 const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
@@ -182,7 +195,7 @@ const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
     const Atoll__Storage__V1__ContentRow *newest = NULL;
     for (size_t i = 0; i < backups->n_entry; i++) {
         const Atoll__Storage__V1__ContentRow *backup = backups->entry[i];
-        if (backup->vmid != choice.vmid || backup->volid == NULL ||
+        if (backup->vmid != choice.vmid || backup->volid == NULL || !is_of_guest(backup, choice) ||
             (choice.type != NULL && strcmp(backup->subtype ?: "", choice.type) != 0) ||
             (choice.member != NULL &&
              site_member_match(choice.member, backup->identity, false) == ATL_GUEST_OTHER))
@@ -226,7 +239,8 @@ static void summarize_check(Atoll__Recovery__V1__PlanRow *row, const Atoll__Reco
     if (oldest >= 0)
         pb_recovery_plan_row_set_data_age(row, oldest + now - check->head->started);
 
-    const char *working = oldest > check->goal ? "stale" : "ready";
+    const char *fresh = row->difference != NULL || row->left != NULL ? "degraded" : "ready";
+    const char *working = oldest > check->goal ? "stale" : fresh;
     pb_recovery_plan_row_set_status(row, check->head->error != NULL ? "failing" : working);
     pb_recovery_plan_row_set_checked(row, check->head->started);
     row->problem = check->head->error;
@@ -250,6 +264,9 @@ void site_plan_summarize(Atoll__Recovery__V1__PlanRow *row, const Atoll__Recover
     pb_recovery_plan_row_set_place(row, here == 0 ? "there" : moved);
 
     pb_recovery_plan_row_set_status(row, "unchecked");
+    for (size_t i = 0; check != NULL && row->difference == NULL && i < check->n_differences; i++)
+        if (!ATL_TEXTS_HAVE(state->accepted, state->n_accepted, check->differences[i]))
+            row->difference = check->differences[i];
     if (check != NULL)
         summarize_check(row, check, now);
     if (last == NULL)

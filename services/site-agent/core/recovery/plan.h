@@ -7,9 +7,10 @@
 #include "pure/collection.h"
 #include "pure/guest_identity.h"
 
-#define SITE_STANDBY_TAG "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
-#define SITE_RETURN_NOTE "Return of guest %" PRIu32 " to its site"
-#define SITE_RESCUE_NOTE "Old guest before its return"
+#define SITE_STANDBY_TAG   "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
+#define SITE_RETURN_PREFIX "Return of guest "
+#define SITE_RETURN_NOTE   SITE_RETURN_PREFIX "%" PRIu32 " to its site"
+#define SITE_RESCUE_NOTE   "Old guest before its return"
 
 enum {
     SITE_MEMBERS_MAX = 500,
@@ -68,6 +69,7 @@ struct site_backup_choice {
     const char *type;                          /* NULL: any */
     int64_t before;                            /* 0: no limit */
     const Atoll__Recovery__V1__Member *member; /* the backups of other guests do not count; may be NULL */
+    const char *note;                          /* the beginning of its notes; NULL: any */
 };
 /* backups: the content of a storage. Returns NULL if none fits. */
 const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
@@ -82,7 +84,7 @@ char *site_tags_change(const char *tags, const char *tag, bool is_wanted, struct
  * guest itself. */
 bool site_sockets_listen(const char *table, uint32_t port);
 
-/* Completes the row of a plan. The reports may be NULL. */
+/* Completes the row of a plan, which already has `left`. The reports may be NULL. */
 void site_plan_summarize(Atoll__Recovery__V1__PlanRow *row, const Atoll__Recovery__V1__State *state,
                          const Atoll__Recovery__V1__Report *check, const Atoll__Recovery__V1__Report *last,
                          int64_t now);

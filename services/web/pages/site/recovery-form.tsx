@@ -7,7 +7,7 @@ import { useLoad, useLookups } from '../../app/use-api';
 import type { Choice } from '../../core/choice';
 import { GROUP_NAMES, joinGroups, spreadGroups } from '../../core/recovery';
 import { splitTags, type Resource } from '../../core/resource';
-import { splitList, toValues, type Values } from '../../core/schema';
+import { isOn, splitList, toValues, type Values } from '../../core/schema';
 import { LOCAL } from '../../core/site';
 import { storageType } from '../../core/storage-types';
 import { FormPage, type FormGroup } from '../../forms/form';
@@ -102,7 +102,11 @@ function creation(): FormSpec {
         title: things('planNew'),
         verb: common('create'),
         done: ({ plan }) => things('planAdded', { name: plan }),
-        initial: { site: sites.value.at(0)?.site ?? '', storage: stores.at(0)?.name ?? '' },
+        initial: {
+            site: sites.value.at(0)?.site ?? '',
+            storage: stores.at(0)?.name ?? 'mirror',
+            setup: stores.length ? '' : '1',
+        },
         needed: () => ['plan', 'site', 'storage'],
         notes: (values, set) => [
             !hasSites.value && {
@@ -110,10 +114,7 @@ function creation(): FormSpec {
                 blocks: true,
                 cure: { label: things('siteNew'), href: '/sites?add=1' },
             },
-            !stores.length && {
-                text: t('noStore'),
-                cure: { label: things('storageNew'), href: '/storage?add=pbs' },
-            },
+            isOn(values.setup) && { text: t('keepKey') },
             idNote(values, set),
             strayNote(values, set),
         ],
@@ -132,7 +133,7 @@ function change(current: Values): FormSpec {
 }
 
 function advancedGroups(names: string[]): FormGroup[] {
-    const mapped = ['id-offset', 'storage-map', 'bridge-map'];
+    const mapped = ['id-offset', 'storage-map', 'bridge-map', 'pool-map'];
     return [
         { title: t('mappings'), names: mapped },
         { title: t('plan'), names: names.filter((name) => !mapped.includes(name)) },
@@ -145,10 +146,10 @@ function PlanForm({ current }: { current?: Values }) {
     const bridgesAt = (site: string) => bridges(`${site} ${onlineNodes(site).at(0) ?? ''}`)?.data ?? [];
     const disksAt = (site: string) => storagesAt(site, /images|rootdir/);
     const groups = [
-        { title: t('plan'), names: ['plan', 'site', 'storage'] },
+        { title: t('plan'), names: ['plan', 'site', 'storage', ...(current ? [] : ['setup'])] },
         { title: common('guests'), names: ['guests', 'tag', 'pool'] },
         { title: t('order'), names: ['order'] },
-        { title: t('readiness'), names: ['schedule'] },
+        ...(current ? [{ title: t('readiness'), names: ['schedule'] }] : []),
     ];
     return (
         <FormPage
@@ -159,9 +160,10 @@ function PlanForm({ current }: { current?: Values }) {
             extra={{ order: { type: 'string' } }}
             toRequest={(values) => ({ ...values, ...spreadGroups(values.order ?? '') })}
             errorsAt={Object.fromEntries(GROUP_NAMES.map((name) => [name, 'order']))}
-            choices={{ site: sites.value.map(({ site }) => site), storage: storagesAt(LOCAL, /backup/) }}
+            choices={{ site: sites.value.map(({ site }) => site) }}
             suggestions={({ site }) => ({
                 ...offersOf(site),
+                storage: storagesAt(LOCAL, /backup/),
                 'source-storage': storagesAt(site, /backup/),
                 sync: onlineNodes(LOCAL).flatMap((node) => syncJobs(node)?.data ?? []),
             })}

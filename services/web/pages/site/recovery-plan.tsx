@@ -1,5 +1,5 @@
 // One recovery plan: its verbs, its state, its runs, and the report of one of them.
-import { call } from '../../app/api';
+import { call, request } from '../../app/api';
 import { say } from '../../app/messages';
 import type { Result } from '../../app/methods';
 import { go, query } from '../../app/router';
@@ -7,7 +7,7 @@ import { describeAbsence } from '../../app/site-reader';
 import { tasks } from '../../app/tasks';
 import { isUnfinished, VERBS, type Plan } from '../../core/recovery';
 import { outcomeOf } from '../../core/task';
-import { useFresh } from '../../forms/data';
+import { runChange, useFresh } from '../../forms/data';
 import { t as common } from '../../texts/common';
 import { t as places } from '../../texts/places';
 import { t } from '../../texts/recovery';
@@ -55,15 +55,26 @@ function Verbs({ row }: { row: Plan }) {
 }
 
 function Alerts({ row }: { row: Plan }) {
-    const { site = '', unfenced, problem, status, 'rehearsal-error': error } = row;
+    const { site = '', unfenced, problem, difference, left, status, 'rehearsal-error': error } = row;
     const absence = describeAbsence(site);
     const verb = isUnfinished(row) && VERBS.find((one) => one === row.verb && one !== 'check');
-    if (!absence && !unfenced && !problem && !error && !verb) return null;
+    if (!absence && !unfenced && !problem && !error && !verb && !difference && !left) return null;
+    const accept = {
+        label: t('accept'),
+        refusal: planRefusal(),
+        run: () =>
+            runChange(
+                `${t('accept')} · ${row.plan}`,
+                request('POST /cluster/recovery/{plan}/accept', { plan: row.plan }),
+            ),
+    };
     return (
         <div class="risks unprinted">
             {absence && <Note text={absence} />}
             {!!unfenced && <Note tone="bad" text={t('unfenced', { count: unfenced, site })} />}
             {problem && <Note tone={status === 'failing' ? 'bad' : 'warn'} text={say(problem)} />}
+            {left && <Note text={t('left', { ids: left })} cure={accept} />}
+            {difference && <Note text={t('differs', { first: say(difference) })} cure={accept} />}
             {error && <Note text={t('rehearsalFailed', { error: say(error) })} />}
             {verb && (
                 <Note

@@ -7,7 +7,8 @@ export function StateShape({ state }: { state: string }) {
     if (state === 'running' || state === 'working') return <Spinner />;
     if (state === 'ok' || state === 'ready') return <Icon name="check" tone="ok" />;
     if (state === 'failed' || state === 'failing') return <Icon name="warning" tone="bad" />;
-    if (state === 'stale' || state === 'interrupted') return <Icon name="warning" tone="warn" />;
+    if (state === 'stale' || state === 'degraded' || state === 'interrupted')
+        return <Icon name="warning" tone="warn" />;
     return <Icon name="dots" tone="off" />;
 }
 

@@ -8,7 +8,7 @@ import { obstacleOf, type Plan, type Verb } from '../../core/recovery';
 import type { Params } from '../../core/request';
 import { noteChange, runChange } from '../../forms/data';
 import { t } from '../../texts/recovery';
-import { ask, confirm } from '../../ui/dialog';
+import { ask } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
 import { Note } from '../../ui/note';
 import { previewed } from '../../ui/preview';
@@ -82,14 +82,18 @@ async function askFor(row: Plan, verb: Verb): Promise<Params | undefined> {
         text: t(`${verb}Text`, { site }),
         verb: t(verb),
     };
-    if (verb === 'rehearse') return (await confirm({ ...question, harmless: true })) ? {} : undefined;
+    const fresh = (
+        <label class="check">
+            <input type="checkbox" name="fresh" value="1" defaultChecked={row['data-age'] === undefined} />
+            {t('fresh')}
+        </label>
+    );
+    const options = [{ name: 'delete-snapshots', label: t('deleteSnapshots') }];
     const form = await ask({
         ...question,
-        ...previewed({
-            calls: [(more) => send(row, verb, more)],
-            name: plan,
-            options: [{ name: 'delete-snapshots', label: t('deleteSnapshots') }],
-        }),
+        ...(verb === 'rehearse'
+            ? { fields: fresh, harmless: true }
+            : previewed({ calls: [(more) => send(row, verb, more)], name: plan, options })),
     });
     return form ? (Object.fromEntries(form) as Params) : undefined;
 }

@@ -13,11 +13,13 @@ import type { Column } from '../../ui/parts';
 import { previewed } from '../../ui/preview';
 import { formatAge, formatDuration } from '../../words/format';
 import { BackupTabs } from '../backup/backup-tabs';
+import { Claims } from './recovery-claims';
 import { describePlace, State } from './recovery-state';
 import { planRefusal, runVerb, VERB_ICONS, verbRefusal } from './recovery-verbs';
 
-function showStatus({ status, problem, unfenced, site = '' }: Plan) {
-    const detail = unfenced ? t('unfenced', { count: unfenced, site }) : say(problem ?? '');
+function showStatus({ status, problem, difference, left, unfenced, site = '' }: Plan) {
+    const change = left ? t('left', { ids: left }) : difference;
+    const detail = unfenced ? t('unfenced', { count: unfenced, site }) : say(problem ?? change ?? '');
     return (
         <>
             <State state={status} />
@@ -98,6 +100,7 @@ export default function Recovery() {
                     {common('add')}
                 </Button>
             </Section>
+            <Claims />
         </>
     );
 }

@@ -1,0 +1,58 @@
+/* Decides which backup a guest gets, what a run may overwrite, and where a guest belongs. */
+#ifndef SITE_CORE_RECOVERY_GUARD_H
+#define SITE_CORE_RECOVERY_GUARD_H
+
+#include "atoll/cluster/v1/cluster.pb-c.h"
+#include "core/recovery/plan.h"
+
+/* Returns the member's newest backup, also among those of its returns, or NULL. before 0: no limit. */
+const Atoll__Storage__V1__ContentRow *site_guard_find_backup(
+    const Atoll__Storage__V1__ListContentReply *backups, const Atoll__Recovery__V1__Member *member,
+    uint32_t id_offset, int64_t before, struct atl_arena *arena);
+
+/* The guest that has the id at the target of a run. */
+struct site_occupant {
+    const char *type;
+    const char *identity; /* may be NULL */
+    bool has_tag;         /* that of the plan's copies */
+    bool is_here;
+    bool comes_from_backup; /* the run is no move, and these two are set: */
+    int64_t newest_backup;
+    int64_t before;
+};
+
+enum site_verdict {
+    SITE_IS_COPY,      /* the run overwrites it */
+    SITE_MAY_BE_COPY,  /* the same, but an identity is missing */
+    SITE_IS_NEWER,     /* it is newer than all backups, so the run starts it as it is */
+    SITE_IS_ONLY_COPY, /* it is newer than all backups and than `before` */
+    SITE_IS_STRANGER,
+    SITE_IS_OTHERS_COPY,
+};
+enum site_verdict site_guard_judge(const Atoll__Recovery__V1__Member *member,
+                                   const struct site_occupant *occupant);
+
+struct site_switch {
+    enum site_verb verb;
+    int64_t before;
+    int64_t backup_time;
+    const char *live_backup; /* borrowed; NULL unless a live restore follows */
+};
+/* Gives the guest to the target of the run. */
+void site_guard_switch(Atoll__Recovery__V1__Member *member, struct site_switch change);
+/* True if a recovery leaves the guest stopped, because someone had stopped it. */
+bool site_guard_stays_stopped(const Atoll__Recovery__V1__Member *member, int64_t before);
+
+/* The two guests with a member's ids. Each row may be NULL. */
+struct site_pair {
+    const Atoll__Cluster__V1__ResourcesRow *here, *there;
+    bool is_site_known; /* the site answers, so `there` is current */
+    bool is_busy;       /* a run of the plan lasts */
+};
+/* Returns the `state` of a ClaimRow, or NULL if the guest belongs to its site and runs only once. */
+const char *site_guard_watch(const Atoll__Recovery__V1__Member *member, struct site_pair pair);
+/* True if the row exists, and may be that of the member. */
+bool site_guard_is_member(const Atoll__Recovery__V1__Member *member,
+                          const Atoll__Cluster__V1__ResourcesRow *row, bool is_here);
+
+#endif
