@@ -93,6 +93,18 @@ static void a_return_without_identities_counts_only_for_its_guest(ATL_UNUSED voi
                                        1000, 0, &arena));
 }
 
+/* The backups that a broken restore has used may be pruned later. */
+static void a_torn_copy_is_never_the_newest_data(ATL_UNUSED void **state)
+{
+    char type[] = "qemu";
+    Atoll__Recovery__V1__Member member = {.type = type, .copy_time = 20};
+    const struct site_occupant copy = {
+        .type = type, .has_tag = true, .comes_from_backup = true, .newest_backup = 10};
+    assert_int_equal(site_guard_judge(&member, &copy), SITE_IS_NEWER);
+    site_history_forget_copy(&(Atoll__Recovery__V1__State){0}, &member);
+    assert_int_equal(site_guard_judge(&member, &copy), SITE_MAY_BE_COPY);
+}
+
 /* Each letter is a form. */
 static Atoll__Recovery__V1__Need *make_need(const char *kind, const char *letters, struct atl_arena *arena)
 {
@@ -219,6 +231,7 @@ int main(void)
         cmocka_unit_test(the_newest_sound_backup_counts),
         cmocka_unit_test(nothing_of_a_former_guest_counts),
         cmocka_unit_test(a_return_without_identities_counts_only_for_its_guest),
+        cmocka_unit_test(a_torn_copy_is_never_the_newest_data),
         cmocka_unit_test(only_carried_permissions_are_revoked),
         cmocka_unit_test(only_untouched_objects_of_the_plan_are_updated),
         cmocka_unit_test(a_flood_of_changes_pushes_no_rule_out),
