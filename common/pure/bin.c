@@ -6,6 +6,7 @@
 #include "pure/codec.h"
 #include "pure/map.h"
 #include "pure/text.h"
+#include "pure/volid.h"
 
 enum { FILE_BYTES_MAX = 512 << 10 }; /* half of what a file of the tree can hold */
 
@@ -60,6 +61,16 @@ char *atl_bin_kept_name(const char *id, size_t index, const char *volid, struct 
 {
     return atl_arena_format(arena, ATL_BIN_PREFIX "%s-%zu-%s", strchr(id, '-') + 1, index,
                             atl_path_name(strchr(volid, ':') + 1));
+}
+
+char *atl_bin_id_of_kept(const char *kept, struct atl_arena *arena)
+{
+    const char *random = atl_text_after(kept, ATL_BIN_PREFIX) ?: kept;
+    const char *name = random + strcspn(random, "-");
+    name += strspn(name, "-0123456789"); /* the index */
+    return atl_arena_format(arena, "%" PRIu32 "-%.*s",
+                            atl_volid_owner(atl_arena_format(arena, "bin:%s", name)),
+                            (int)strcspn(random, "-"), random);
 }
 
 char *atl_bin_storage_of(const Atoll__Bin__V1__Volume *volume, struct atl_arena *arena)

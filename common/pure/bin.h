@@ -13,6 +13,11 @@
 /* Kept volumes belong to this id, which no guest can have. Their names begin with the prefix. */
 #define ATL_BIN_PREFIX "bin-1-"
 
+/* The file that holds a guest's id while its volumes are renamed: the mark, the entry, these, and the name.
+ */
+#define ATL_BIN_PLACEHOLDER_MARK     "#atoll-bin "
+#define ATL_BIN_PLACEHOLDER_SETTINGS "\ncores: 1\nlock: destroyed\nmemory: 16\n"
+
 enum {
     ATL_BIN_VMID = 1,
     ATL_BIN_PROTOCOL_MINOR = 2, /* a node with a lower one has no bin */
@@ -46,6 +51,8 @@ void atl_bin_set_state(Atoll__Bin__V1__Record *record, enum atl_bin_state state)
 struct atl_bin_entry *atl_bin_find(const struct atl_bin *bin, const char *id);
 /* Returns the name under which the entry keeps its volume with this index. */
 char *atl_bin_kept_name(const char *id, size_t index, const char *volid, struct atl_arena *arena);
+/* Returns the id of the entry that has a volume with this kept name. */
+char *atl_bin_id_of_kept(const char *kept, struct atl_arena *arena);
 /* Returns the storage of a volume. */
 char *atl_bin_storage_of(const Atoll__Bin__V1__Volume *volume, struct atl_arena *arena);
 void atl_bin_drop_volume(Atoll__Bin__V1__Record *record, size_t index);

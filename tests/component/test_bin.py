@@ -181,6 +181,10 @@ class Guests(BinCase):
         self.task("qemu/100/snapshot", snapname="warm", vmstate=1)
         self.delete("qemu", 100, force=1)
         self.assertNotIn("WARN", self.restore(100))
+        wait_for("the return in the record", 20, lambda: [
+            row["action"] for row in self.rest.get("/cluster/changes", kind="guest") if "part" not in row
+        ][:2] == ["create", "delete"])
+        self.assertNotIn("atoll-bin", str(self.rest.get("/cluster/changes")))
         self.assertIn("restoring the memory", self.task("qemu/100/snapshot/warm/rollback"))
 
         self.delete("qemu", 100, force=1)
@@ -409,6 +413,19 @@ class Volumes(BinCase):
         self.assertEqual((self.read(100), self.read(101)), ({1}, {2}))
         self.assertNotEqual(self.identity("qemu-server", 100), self.identity("qemu-server", 101))
 
+    def test_a_snapshot_of_a_disk_that_stays_is_foreseen_as_lost(self) -> None:
+        self.make_vm(100, f"one:{TINY},format=qcow2")
+        archive = self.archive_of(100)
+
+        def is_lost() -> bool:
+            preview = self.rest.post(self.env.path("qemu"), vmid=100, archive=archive, force=1, storage="one", preview=1)
+            return "snapshot" in [item["code"] for item in preview["lost"]]
+        self.task("qemu/100/snapshot", snapname="whole")
+        self.assertFalse(is_lost())
+        self.rest.put(self.env.path("qemu/100/config"), scsi1=f"one:{TINY},format=qcow2")
+        self.task("qemu/100/snapshot", snapname="split")
+        self.assertTrue(is_lost())
+
     def test_a_restore_over_a_container_keeps_the_old_one(self) -> None:
         self.env.make_ct(100, rootfs="one:0")
         archive = self.archive_of(100)
@@ -522,6 +539,9 @@ class Storages(BinCase):
         self.restore(201)
         self.assertEqual(self.read(201), {9})
         self.delete("qemu", 201)
+        lost = self.rest.delete(self.env.path("qemu", 210), preview=1, **FOR_GOOD)["lost"]
+        self.assertEqual(sorted(item["name"] for item in lost if item["code"] == "bin-entry"),
+                         sorted(row["entry"] for row in self.rest.get("/cluster/bin") if is_linked and row["vmid"] in (201, 202)))
         self.delete("qemu", 210, **FOR_GOOD)
         self.assertEqual((self.volumes(storage), 202 in self.ids()), ([], not is_linked))
 

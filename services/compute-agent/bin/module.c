@@ -38,12 +38,18 @@ enum atl_code compute_bin_list(const struct compute_agent *compute, struct atl_r
     return ATL_OK;
 }
 
+/* A number names the newest guest with that id, or else its newest volume. */
 static const struct atl_bin_entry *find_named(const struct atl_bin *bin, const char *id)
 {
-    for (size_t i = 0; strchr(id, '-') == NULL && i < bin->count; i++)
-        if (bin->items[i].record->vmid == strtoul(id, NULL, 10) && !atl_bin_is_volume(bin->items[i].record))
+    const struct atl_bin_entry *volume = NULL;
+    for (size_t i = 0; strchr(id, '-') == NULL && i < bin->count; i++) {
+        if (bin->items[i].record->vmid != strtoul(id, NULL, 10))
+            continue;
+        if (!atl_bin_is_volume(bin->items[i].record))
             return &bin->items[i];
-    return atl_bin_find(bin, id);
+        volume = volume ?: &bin->items[i];
+    }
+    return volume ?: atl_bin_find(bin, id);
 }
 
 /* An entry that the caller may not see gives the same answer as a missing one. */

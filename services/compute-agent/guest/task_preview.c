@@ -3,6 +3,8 @@
 
 #include "core/bin/text.h"
 #include "guest/preview.h"
+#include "pure/text.h"
+#include "pure/volid.h"
 
 enum { RECENT_BACKUP_S = 7 * 24 * 3600 };
 
@@ -49,6 +51,17 @@ static bool is_cloud_init(const char *volid)
     return strstr(volid, "-cloudinit") != NULL;
 }
 
+/* A linked clone in the bin cannot outlast its base. */
+static void add_clones_in_bin(const struct foreseen_loss *seen, size_t at)
+{
+    const Atoll__Bin__V1__VolumeFacts *facts = seen->verdict.facts[at];
+    for (size_t i = 0; i < facts->n_clone; i++)
+        atl_preview_add(
+            atl_task_preview(seen->guest->task), ATL_PREVIEW_LOST,
+            (struct atl_preview_item){.code = "bin-entry",
+                                      .name = atl_bin_id_of_kept(facts->clone[i], seen->guest->arena)});
+}
+
 static void add_foreseen_volume(const struct foreseen_loss *seen, size_t at)
 {
     const struct compute_guest_task *guest = seen->guest;
@@ -67,6 +80,8 @@ static void add_foreseen_volume(const struct foreseen_loss *seen, size_t at)
         return;
     }
 
+    if (atl_bin_fate_destroys(fate))
+        add_clones_in_bin(seen, at);
     item.name = compute_bin_setting_of(guest->file.bytes, item.volid, guest->arena);
     item.code = item.name != NULL ? "disk" : "volume";
     item.size_bytes = seen->verdict.facts[at]->used_bytes;
@@ -91,6 +106,27 @@ static enum atl_bin_fate fate_of_settings(const struct foreseen_loss *seen)
         if (fate_of_volume(seen, i) == ATL_BIN_IS_KEPT && !is_cloud_init(seen->verdict.volids[i]))
             return ATL_BIN_IS_KEPT;
     return ATL_BIN_HAS_NO_VOLUME;
+}
+
+static bool is_foreseen(const struct foreseen_loss *seen, const char *volid)
+{
+    for (size_t i = 0; i < seen->verdict.count; i++)
+        if (atl_volid_same(seen->verdict.volids[i], volid))
+            return true;
+    return false;
+}
+
+/* A volume that stays with the replacing guest loses its snapshots, so the bin gets only a part of each. */
+static enum atl_bin_fate fate_of_snapshots(const struct foreseen_loss *seen, enum atl_bin_fate data)
+{
+    const char *sections = strstr(seen->guest->file.bytes, "\n[");
+    if (!seen->loss->is_replaced || data != ATL_BIN_IS_KEPT || sections == NULL)
+        return data;
+    char *rest = atl_arena_strdup(seen->guest->arena, sections);
+    for (const char *word = NULL; (word = strsep(&rest, " ,=\n")) != NULL;)
+        if (atl_volid_owner(word) == seen->guest->vmid && !is_cloud_init(word) && !is_foreseen(seen, word))
+            return ATL_BIN_IS_INCOMPLETE;
+    return data;
 }
 
 /* A backup lacks what was written after it. That counts as a loss unless a stopped guest has recent ones. */
@@ -123,11 +159,12 @@ enum atl_code compute_preview_add_loss(struct compute_guest_task *guest,
         add_with_fate(&seen, (struct atl_preview_item){.code = "state"}, data, 0);
     for (size_t i = 0; i < seen.verdict.count; i++)
         add_foreseen_volume(&seen, i);
+    const enum atl_bin_fate snapshots = fate_of_snapshots(&seen, data);
     for (size_t i = 0; i < *loss->snapshots.count; i++) {
         const struct atl_section *section = &(*loss->snapshots.sections)[i];
         if (compute_snapshots_is_snapshot(section))
-            add_with_fate(&seen, (struct atl_preview_item){.code = "snapshot", .name = section->name}, data,
-                          0);
+            add_with_fate(&seen, (struct atl_preview_item){.code = "snapshot", .name = section->name},
+                          snapshots, 0);
     }
     if (loss->runs)
         compute_preview_add_change(guest, "stop");

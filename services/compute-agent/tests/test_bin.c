@@ -114,13 +114,14 @@ static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
     struct atl_list lost = {0};
     Atoll__Bin__V1__Record *record = add_entry(&bin, 100, NULL, 1, &arena);
     pb_bin_volume_set_place(record->volume[0], "one:vm-101-disk-3");
-    assert_string_equal(compute_bin_place_volumes(
-                            "#one:vm-100-disk-0\nscsi0: one:vm-100-disk-0,size=1G\nscsi1: two:vm-100-disk-0\n"
-                            "scsi2: one:vm-200-disk-0\n\n[old]\nscsi0: file=one:vm-100-disk-0\n",
-                            record, 101, &lost, &arena),
-                        "#one:vm-100-disk-0\nscsi0: one:vm-101-disk-3,size=1G\n"
-                        "scsi2: one:vm-200-disk-0\n\n[old]\nscsi0: file=one:vm-101-disk-3\n");
-    assert_int_equal(lost.count, 1);
+    assert_string_equal(
+        compute_bin_place_volumes(
+            "#one:vm-100-disk-0\nscsi0: one:vm-100-disk-0,size=1G\nscsi1: two:vm-100-disk-0\n"
+            "scsi2: one:vm-200-disk-0\nide2: one:iso/a.iso\n\n[old]\nscsi0: file=one:vm-100-disk-0\n",
+            record, 101, &lost, &arena),
+        "#one:vm-100-disk-0\nscsi0: one:vm-101-disk-3,size=1G\n"
+        "ide2: one:iso/a.iso\n\n[old]\nscsi0: file=one:vm-101-disk-3\n");
+    assert_int_equal(lost.count, 2);
     assert_string_equal(compute_bin_entry_of(compute_bin_placeholder(record, &arena), &arena), record->id);
     assert_null(compute_bin_entry_of("#atoll-bin 100-abcdef\nmemory: 16\n", &arena));
 }

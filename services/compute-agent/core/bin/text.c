@@ -8,8 +8,7 @@
 #include "pure/text.h"
 #include "pure/volid.h"
 
-#define PLACEHOLDER_MARK "#atoll-bin "
-#define HEX_DIGITS       "0123456789abcdefABCDEF"
+#define HEX_DIGITS "0123456789abcdefABCDEF"
 
 enum { MAC_LENGTH = 17, MAC_PREFIX_LENGTH = 9, UUID_LENGTH = 36, UNUSED_MAX = 256 };
 
@@ -18,14 +17,14 @@ char *compute_bin_placeholder(const Atoll__Bin__V1__Record *record, struct atl_a
 {
     const char *key = strcmp(record->type, "qemu") == 0 ? "name" : "hostname";
     return atl_arena_format(
-        arena, PLACEHOLDER_MARK "%s\ncores: 1\nlock: " COMPUTE_BIN_LOCK "\nmemory: 16\n%s", record->id,
+        arena, ATL_BIN_PLACEHOLDER_MARK "%s" ATL_BIN_PLACEHOLDER_SETTINGS "%s", record->id,
         record->name != NULL ? atl_arena_format(arena, "%s: %s\n", key, record->name) : "");
 }
 
 char *compute_bin_entry_of(const char *text, struct atl_arena *arena)
 {
     for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
-        const char *id = atl_text_after(line, PLACEHOLDER_MARK);
+        const char *id = atl_text_after(line, ATL_BIN_PLACEHOLDER_MARK);
         if (id != NULL && strstr(line, "\nlock: " COMPUTE_BIN_LOCK "\n") != NULL)
             return atl_arena_strndup(arena, id, strspn(id, HEX_DIGITS "-"));
     }
@@ -45,14 +44,15 @@ struct placing {
 static const char *place_word(const struct placing *placing, const char *word)
 {
     const Atoll__Bin__V1__Record *record = placing->record;
-    if (atl_volid_owner(word) != record->vmid)
+    const uint32_t owner = atl_volid_owner(word);
+    if (owner == 0)
         return word;
     for (size_t i = 0; i < record->n_volume; i++)
         if (atl_volid_same(word, record->volume[i]->volid))
             return record->volume[i]->place;
     const char *name = strchr(word, ':') + 1;
     const char *cloud_init = strstr(name, "-cloudinit");
-    if (cloud_init != NULL) /* each start writes it anew */
+    if (cloud_init != NULL && owner == record->vmid) /* each start writes it anew */
         return atl_arena_format(
             placing->arena, "%.*s%svm-%" PRIu32 "%s", (int)(name - word), word,
             strchr(name, '/') != NULL ? atl_arena_format(placing->arena, "%" PRIu32 "/", placing->vmid) : "",

@@ -13,8 +13,8 @@ char *compute_bin_placeholder(const Atoll__Bin__V1__Record *record, struct atl_a
 char *compute_bin_entry_of(const char *text, struct atl_arena *arena);
 
 /*
- * Replaces each kept volume with its `place`. Removes the settings with other volumes of the old id, because
- * another guest may own them by now, and adds these volumes to `lost`.
+ * Replaces each kept volume with its `place`. Removes the settings with any other volume of a guest, because
+ * another guest may have that name by now, and adds these volumes to `lost`.
  */
 char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *record, uint32_t vmid,
                                 struct atl_list *lost, struct atl_arena *arena);

@@ -6,7 +6,9 @@
 
 #include "atoll/changes/v1/changes.msg.h"
 #include "core/changes/sheets.h"
+#include "core/tree/path.h"
 #include "pure/array.h"
+#include "pure/bin.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 
@@ -228,6 +230,21 @@ bool config_changes_wants(const char *path, bool is_deleted)
     return config_changes_follows(path) || (is_deleted && atl_text_begins(path, NODE_RECORDS));
 }
 
+/* Users see a placeholder of the bin as a guest that is gone. A file with further settings is a guest. */
+static void skip_placeholder(struct config_version *version, struct atl_arena *arena)
+{
+    enum { LINES_MAX = 6, BYTES_MAX = 512 }; /* with the name and the identity */
+    size_t lines = 0;
+    if (version->bytes == NULL || version->size > BYTES_MAX)
+        return;
+    const char *text = atl_arena_strndup(arena, version->bytes, version->size);
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line))
+        lines++;
+    if (lines <= LINES_MAX && atl_text_begins(text, ATL_BIN_PLACEHOLDER_MARK) &&
+        strstr(text, ATL_BIN_PLACEHOLDER_SETTINGS) != NULL)
+        *version = (struct config_version){0};
+}
+
 static int by_path(const void *left, const void *right)
 {
     return strcmp(((const struct config_changed_file *)left)->path,
@@ -240,9 +257,13 @@ struct config_entries config_changes_compare(const struct config_commit *commit,
     struct config_entries entries = {0};
     struct config_changed_file *files = atl_arena_copy(arena, commit->files, commit->count * sizeof *files);
     qsort(files, commit->count, sizeof *files, by_path);
-    for (size_t i = 0; i < commit->count; i++)
+    for (size_t i = 0; i < commit->count; i++) {
+        for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++)
+            if (config_guest_path(files[i].path).vmid != 0)
+                skip_placeholder(&files[i].at[side], arena);
         if (config_changes_wants(files[i].path, files[i].at[CONFIG_AFTER].bytes == NULL))
             read_changed_file(&sheets, &files[i]);
+    }
 
     struct atl_map_item *items = sheets.by_name.items; /* the map is not searched again */
     if (items != NULL)

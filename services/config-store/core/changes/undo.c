@@ -25,7 +25,8 @@ enum atl_code config_undo_fail_for_key(const char *key, struct atl_error *err)
 static enum atl_code fail_for_disk(const char *volume, struct atl_error *err)
 {
     return atl_fail(err, ATL_E_STATE, NULL,
-                    ATL_CODED("undo-disk-deleted", "cannot undo the change: the disk %s was deleted"),
+                    ATL_CODED("undo-disk-deleted",
+                              "cannot undo the change: the disk %s was deleted; look for it in the bin"),
                     volume);
 }
 

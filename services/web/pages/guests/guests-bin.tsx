@@ -74,7 +74,7 @@ function Days() {
 
 export default function Bin() {
     return (
-        <>
+        <div class="page">
             <Days />
             <Loaded from={useFresh('bin', () => call('GET /cluster/bin', {}))}>
                 {(rows) =>
@@ -90,6 +90,6 @@ export default function Bin() {
                     )
                 }
             </Loaded>
-        </>
+        </div>
     );
 }
