@@ -209,7 +209,7 @@ static enum atl_code drop_orphans(struct atl_oneshot *call, struct claims *claim
     return atl_oneshot_write_message(call, &claims->file, &claims->list->base, err);
 }
 
-static bool is_due(struct watch *watch, const Atoll__Recovery__V1__Claim *claim)
+static bool is_claim_due(struct watch *watch, const Atoll__Recovery__V1__Claim *claim)
 {
     const void *here = atl_map_get(&watch->guests, site_format_id(watch->here.scratch, claim->local_vmid));
     return claim->member->needs_fence && site_guard_is_member(claim->member, here, true) &&
@@ -228,7 +228,7 @@ static enum atl_code tend_claims(struct atl_oneshot *call, ATL_UNUSED const void
     for (size_t i = 0; i < claims.list->n_entry; i++) {
         Atoll__Recovery__V1__Claim *claim = claims.list->entry[i];
         struct atl_error error = {0};
-        if (!is_due(&watch, claim))
+        if (!is_claim_due(&watch, claim))
             continue;
         call->skips_task = false;
         if (call->task != NULL &&
