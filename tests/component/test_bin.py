@@ -540,8 +540,8 @@ class Storages(BinCase):
         self.assertEqual(self.read(201), {9})
         self.delete("qemu", 201)
         lost = self.rest.delete(self.env.path("qemu", 210), preview=1, **FOR_GOOD)["lost"]
-        self.assertEqual(sorted(item["name"] for item in lost if item["code"] == "bin-entry"),
-                         sorted(row["entry"] for row in self.rest.get("/cluster/bin") if is_linked and row["vmid"] in (201, 202)))
+        clones = {row["entry"] for row in self.rest.get("/cluster/bin") if is_linked and row["vmid"] in (201, 202)}
+        self.assertEqual({item["name"] for item in lost if item["code"] == "bin-entry"}, clones)
         self.delete("qemu", 210, **FOR_GOOD)
         self.assertEqual((self.volumes(storage), 202 in self.ids()), ([], not is_linked))
 
