@@ -300,6 +300,8 @@ class Generated(PreviewCase):
             wait_for_api("the shutdown", 120, lambda: self.status("qemu", ID)["status"] == "stopped")
         elif method == "deletemember":
             wait_for_api("the removal", 60, lambda: os.path.basename(path) not in str(self.rest.get(os.path.dirname(path))))
+        if (area, method) == ("fleet", "rollback"):  # the template follows its members, after the task
+            wait_for_api("the template's removal", 60, lambda: "web-v2" not in str(self.rest.get(self.env.path("qemu"))))
         items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
         of_members = {("volume", volid) for item in items if item["code"] == "member" for kind, volid, *_ in before[0]
                       if kind == "volume" and volid.split("/")[-2].split(":")[-1] == str(item["vmid"])}
