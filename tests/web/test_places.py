@@ -98,7 +98,7 @@ class Places(unittest.TestCase):
         """Shows each place that a tab leads to, and those that have no tab."""
         found = ["/", f"/guest/{VM}", f"/guest/{CONTAINER}", f"/node/{self.env.name}", "/storage/local", "/storage/vault",
                  "/pools/accounting", "/ceph", "/me", "/tasks", "/log", "/keys", "/create/vm", "/create/import", "/create/pve",
-                 "/create/plan", "/sites/updates", "/desktops/office",
+                 "/create/plan", "/sites/updates", "/desktops/office", "/kubernetes-versions",
                  *(f"/fleets/{fleet}?action={form}" for fleet in ("shops", "office") for form in ("edit", "update")),
                  *(f"/guest/{VM}/hardware?{form}" for form in ("edit=scsi0", "edit=net0", "add=hostpci")),
                  f"/guest/{CONTAINER}/hardware?add=mp"]

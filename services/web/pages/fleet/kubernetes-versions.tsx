@@ -21,6 +21,7 @@ export default function KubernetesVersions() {
         <>
             <Head title="Kubernetes" />
             <Section
+                thing="kubernetesVersion"
                 title={t('versions')}
                 api="/cluster/kubernetes-versions"
                 id="version"

@@ -7,7 +7,6 @@ import { Section } from '../../forms/section';
 import { t as common } from '../../texts/common';
 import { t as fleets } from '../../texts/fleets';
 import { t } from '../../texts/kubernetes';
-import { Button } from '../../ui/button';
 import type { Column } from '../../ui/parts';
 import { createRefusal, manageRefusal, State } from './fleet-parts';
 import {
@@ -64,7 +63,9 @@ export default function Kubernetes() {
             }))}
             remove={({ name }) => deletionOfCluster(String(name))}
         >
-            <Button onClick={() => go('/kubernetes-versions')}>{t('versions')}</Button>
+            <a class="btn" href="/kubernetes-versions">
+                {t('versions')}
+            </a>
         </Section>
     );
 }
