@@ -1,8 +1,12 @@
-"""Asks git which files exist and which have changed."""
+"""Asks git which files exist and which have changed. As a program, it checks the messages of new commits."""
 import os
+import re
 import subprocess
+import sys
 
 from report import TOP
+
+SUBJECT_COLUMNS = 72
 
 
 def git(*arguments: str) -> list[str]:
@@ -29,7 +33,25 @@ def changed_files(base: str) -> list[str]:
     return [name for name in all_files() if name in changed]
 
 
+def faults_of_message(message: str) -> list[str]:
+    subject, _, body = message.strip().partition("\n")
+    rules = (("its subject is not `component: sentence`", re.fullmatch(r"[\w./, -]+: \S.*", subject)),
+             (f"its subject has more than {SUBJECT_COLUMNS} columns", len(subject) <= SUBJECT_COLUMNS),
+             ("it has no body with the reason", body.strip()))
+    return [fault for fault, is_met in rules if not is_met]
+
+
+def faults_of_commits(base: str) -> list[str]:
+    """Checks the messages of the commits that `base` lacks. Those that it has can no longer be changed."""
+    return [f"commit {commit[:8]}: {fault}" for commit in git("rev-list", "--no-merges", f"{base}..HEAD")
+            for fault in faults_of_message("\n".join(git("log", "-1", "--format=%B", commit)))]
+
+
 def commit_number() -> int:
     """Returns a number that grows with each commit. A shallow clone cannot count commits and uses the commit time."""
     shallow = git("rev-parse", "--is-shallow-repository") == ["true"]
     return int((git("log", "-1", "--format=%ct") if shallow else git("rev-list", "--count", "HEAD"))[0])
+
+
+if __name__ == "__main__":
+    sys.exit("\n".join(faults_of_commits("main")) or None)

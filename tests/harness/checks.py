@@ -69,6 +69,7 @@ def lint_web(report: Report, _files: list[str]) -> None:
 
 def check_tree(report: Report, _files: list[str]) -> None:
     report.run("checks/tree", ["tools/check-tree"], 600)
+    report.run("checks/commit-messages", [sys.executable, os.path.join(HERE, "changes.py")], 600)
     report.run("checks/mutations-fit", ["tools/mutate", "--fit"], 600)
     report.run("checks/names-in-documents", ["tools/check-docs"], 600)
     report.run("checks/tests-reached", [sys.executable, os.path.join(HERE, "reached.py"), build_dir("dev")], 600)
