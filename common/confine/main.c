@@ -1,4 +1,8 @@
 /* atoll-confine: runs a program without privileges, and ends as it does; see io/confine.h. */
+/*
+ * Security of confine. User: a user of its own without capabilities, who may write only the files of that
+ * job. Outside input: users' images, through qemu-img, the decompressors and e2fsck.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* One row for each file of the configuration. After a change, run tools/file-tables. */
+/* One row for each file of the configuration. After a change, run tools/manual-tables. */
 #include "pure/file_kinds.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
 /* atoll-api-gateway: options, start and stop. */
+/* Security of api-gateway. Outside input: all requests of clients. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* atoll-backup-agent: backup jobs, backup stores and the schedule of replication. */
+/* Security of backup-agent. Outside input: requests of users. */
 #include "backup.h"
 
 int main(int argc, char **argv)

@@ -1,4 +1,5 @@
 /* atoll: the command line. */
+/* Security of atoll. User: the caller. Outside input: answers of a cluster. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,4 +1,8 @@
 /* atoll-compute-agent: virtual machines and containers of a node. */
+/*
+ * Security of compute-agent. Outside input: requests of users; answers of guest agents; guests from other
+ * clusters.
+ */
 #include <stdlib.h>
 
 #include "compute.h"

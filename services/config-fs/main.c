@@ -1,4 +1,5 @@
 /* atoll-config-fs: serves the configuration tree as /etc/pve. */
+/* Security of config-fs. Outside input: files that are written to /etc/pve. */
 #include "io/log.h"
 #include "service/service.h"
 #include "session.h"

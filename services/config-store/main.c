@@ -1,4 +1,5 @@
 /* config-store: options, start and stop. */
+/* Security of config-store. Outside input: requests and credentials of users. */
 #include "cluster/node_files.h"
 #include "cluster/task.h"
 #include "config.h"

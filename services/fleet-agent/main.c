@@ -1,4 +1,5 @@
 /* atoll-fleet-agent: answers one call about fleets, leads them, or does the job of one member. */
+/* Security of fleet-agent. Outside input: requests of users; the output of commands in guests. */
 #include "agent.h"
 #include "desktop/desktop.h"
 #include "kubernetes/cluster.h"

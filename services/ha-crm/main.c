@@ -1,4 +1,5 @@
 /* atoll-ha-crm: options, start and stop. */
+/* Security of ha-crm. Outside input: requests of users; the output of fence agents. */
 #include "crm.h"
 
 static const char *agents_folder = "/usr/sbin";

@@ -1,4 +1,5 @@
 /* atoll-ha-lrm: options, start and stop. */
+/* Security of ha-lrm. Outside input: none. */
 #include "lrm.h"
 
 static const char *watchdog_path = NULL;

@@ -1,4 +1,8 @@
 /* atoll-node-agent: answers one call about the node's operating system, or does the work of one task. */
+/*
+ * Security of node-agent. User: root; its HTTP and SMTP clients are nobody. Outside input: requests of users;
+ * mail to root; answers of ACME servers and notification targets.
+ */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>

@@ -1,4 +1,7 @@
 /* atoll-sdn-agent: the networks of a node. */
+/*
+ * Security of sdn-agent. Outside input: requests of users; logged packets; answers of IPAM and DNS servers.
+ */
 #include <string.h>
 
 #include "sdn.h"

@@ -1,4 +1,5 @@
 /* atoll-site-agent: follows other clusters, and passes requests on to them. */
+/* Security of site-agent. Outside input: requests of users; answers of other sites. */
 #include <stdlib.h>
 
 #include "agent.h"

@@ -1,4 +1,5 @@
 /* atoll-storage-agent: storages of a node and the volumes on them. */
+/* Security of storage-agent. Outside input: requests of users; uploads; answers of backup servers. */
 
 #include "storage.h"
 

@@ -1,4 +1,5 @@
 /* atoll-storage-worker: gives each connection of storage-agent to an atoll-storage-driver, as root. */
+/* Security of storage-worker. Outside input: none. */
 #include <errno.h>
 #include <limits.h>
 #include <pwd.h>

@@ -1,5 +1,6 @@
 /* atoll-storage-driver RUN STATE: serves the request on its standard input, and for some types further ones.
  */
+/* Security of storage-driver. User: root. Outside input: answers of storage servers and plugins. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>

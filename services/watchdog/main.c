@@ -5,6 +5,7 @@
  * disconnects or this program exits, the watchdog keeps running and resets the machine unless feeding resumes
  * in time. The program depends on the kernel alone: it uses no bus, no tree and no pageable memory.
  */
+/* Security of watchdog. Outside input: none. */
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>

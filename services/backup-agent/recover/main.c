@@ -1,4 +1,5 @@
 /* atoll-recover reads backups from the folder of a store. It needs no service and no network. */
+/* Security of recover. User: the caller. Outside input: backups. */
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 /* atoll-config-mount: the part of config-fs that needs root. It mounts the folder and then becomes the
  * service. */
+/* Security of config-mount. User: root. Outside input: none. */
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>

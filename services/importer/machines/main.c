@@ -4,6 +4,7 @@
  *
  * Archives and servers are untrusted. So the program first becomes the user nobody, without capabilities.
  */
+/* Security of import. User: nobody. Outside input: OVA and OVF files; answers of ESXi hosts. */
 #include <errno.h>
 #include <locale.h>
 #include <signal.h>

@@ -1,4 +1,7 @@
 /* atoll-import-pve: runs the tasks of the import and the export for config-store. */
+/*
+ * Security of import-pve. User: atoll-config. Outside input: the configuration and the answers of Proxmox VE.
+ */
 #include <locale.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 /* atoll-network-apply: serves each connection of sdn-agent in a new process, as root. */
+/* Security of network-apply. Outside input: none. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>

@@ -7,6 +7,7 @@
  *
  * SPDX-License-Identifier: MIT
  */
+/* Security of nft. User: atoll-sdn. Outside input: none. */
 #include <malloc.h>
 #include <nftables/libnftables.h>
 #include <signal.h>

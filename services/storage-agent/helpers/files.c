@@ -1,4 +1,8 @@
 /* atoll-storage-files: serves the requests of files.proto on its standard input; see files.h. */
+/*
+ * Security of storage-files. User: atoll-storage, with the capabilities for files. Outside input: the files
+ * of containers.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>

@@ -3,6 +3,10 @@
  * a tar archive at descriptor 3. On failure, prints one line on stderr and exits with 1. The last two unpack
  * an archive from outside of the cluster; see storage_archive_unpack_foreign().
  */
+/*
+ * Security of storage-tar. User: atoll-storage, with the capabilities for files. Outside input: the files of
+ * containers.
+ */
 #include <endian.h>
 #include <errno.h>
 #include <linux/capability.h>

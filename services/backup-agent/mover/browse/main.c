@@ -3,6 +3,7 @@
  * descriptor 3; see proto/atoll/backup/v1/file_restore.proto. It opens its files, and then runs as the user
  * nobody.
  */
+/* Security of backup-browse. User: nobody. Outside input: backups. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>

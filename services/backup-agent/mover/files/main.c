@@ -4,6 +4,7 @@
  * Standard input holds a FilesJob. A backup prints lines for the task's log. On failure, the program prints
  * one line on stderr.
  */
+/* Security of backup-files. User: nobody. Outside input: backups. */
 #include <errno.h>
 #include <grp.h>
 #include <signal.h>

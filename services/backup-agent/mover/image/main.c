@@ -2,6 +2,7 @@
  * atoll-backup-image: moves the disks of a virtual machine to and from a backup. compute-agent starts it with
  * open descriptors and an ImageJob (image.proto) on standard input. It works as the user nobody.
  */
+/* Security of backup-image. User: nobody. Outside input: backups. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>

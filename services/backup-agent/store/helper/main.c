@@ -1,4 +1,8 @@
 /* atoll-backup-store: the helper of backup-agent that works in the folders of backup stores. */
+/*
+ * Security of backup-store. User: atoll-backup. Outside input: requests of backup clients; answers of other
+ * stores and of S3.
+ */
 #include <stdio.h>
 #include <string.h>
 

@@ -3,6 +3,9 @@
  * starts it with the VNC client or a listening socket for SPICE on descriptor 3, and the master side of the
  * terminal on descriptor 4.
  */
+/*
+ * Security of terminal-screen. User: nobody. Outside input: the output of a terminal; messages of a viewer.
+ */
 #include <errno.h>
 #include <grp.h>
 #include <signal.h>

@@ -2,6 +2,7 @@
  * atoll-lxc-await FOLDER: liblxc's hook before init. It waits for atoll-lxc-plug, or becomes that program if
  * it has not seen these links. Each start waits for this hook, so it loads no library but libc.
  */
+/* Security of lxc-await. User: root. Outside input: none. */
 #include <fcntl.h>
 #include <net/if.h>
 #include <stdlib.h>

@@ -7,6 +7,10 @@
  * only the volumes below its root, the container's ids, no network and few capabilities. On failure, the
  * program prints one line on stderr.
  */
+/*
+ * Security of lxc-files. User: root; the child that reads the files has the container's ids, no network and
+ * only its volumes. Outside input: templates, and the files of containers.
+ */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>

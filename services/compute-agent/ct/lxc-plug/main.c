@@ -6,6 +6,7 @@
  * init then only waits for its lock. At a reboot, the hook runs it. If it fails, the container does not
  * start.
  */
+/* Security of lxc-plug. User: root. Outside input: none. */
 #include <fcntl.h>
 #include <net/if.h>
 #include <poll.h>

@@ -14,6 +14,10 @@
  * Writes FOLDER/run ("init PID START\nmonitor PID START\n") and prints the same text. On failure, prints one
  * line on stderr and exits with 1.
  */
+/*
+ * Security of lxc-start. User: root; its DHCP clients are nobody. Outside input: the volumes of containers,
+ * which the kernel mounts; answers of DHCP servers.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <lxc/lxccontainer.h>

@@ -6,6 +6,10 @@
  * report with the lines "ostype NAME", "skipped COUNT" and, for an OCI image, "image SETTINGS". On failure,
  * prints one line on stderr and exits with 1.
  */
+/*
+ * Security of lxc-unpack. User: root; the child that reads the files has the container's ids, no network and
+ * only its volumes. Outside input: templates, and the files of containers.
+ */
 #include <stdio.h>
 
 #include "ct/helper/fill.h"

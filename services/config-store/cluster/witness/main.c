@@ -1,4 +1,5 @@
 /* atoll-witness: options and verbs. */
+/* Security of witness. User: atoll-witness. Outside input: answers of a cluster. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,6 +3,10 @@
  * neither waits for them nor loads their libraries. It reads one packed HelperRequest from standard input and
  * writes one HelperReply.
  */
+/*
+ * Security of auth-helper. User: atoll-config. Outside input: answers of directories, OpenID providers and
+ * security keys.
+ */
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>

@@ -12,6 +12,7 @@
  * Exit codes: 0 correct or changed; 1 wrong password; 2 usage or PAM error; 3 not root; 4 the machine's rules
  * reject the new password.
  */
+/* Security of pam-helper. User: root, through setuid. Outside input: names and passwords of logins. */
 #include <security/pam_appl.h>
 #include <stdbool.h>
 #include <stdlib.h>

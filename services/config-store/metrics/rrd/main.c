@@ -5,6 +5,7 @@
  *   atoll-rrd read  FOLDER STEP TIME NAME TIMEFRAME FUNCTION        stdout: rows
  *   atoll-rrd graph FOLDER STEP TIME NAME TIMEFRAME FUNCTION DS...  stdout: a PNG image
  */
+/* Security of rrd. User: atoll-config. Outside input: none. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

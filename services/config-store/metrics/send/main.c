@@ -7,6 +7,7 @@
  * The first line of stdin is the token or the setting otel-headers, or empty. ATOLL_PROXY may name the
  * cluster's proxy. On failure, stderr has the reason.
  */
+/* Security of send-metrics. User: atoll-config. Outside input: answers of metric servers. */
 #include <errno.h>
 #include <libdeflate.h>
 #include <netdb.h>

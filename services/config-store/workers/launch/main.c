@@ -5,6 +5,7 @@
  *   atoll-worker-launch PROGRAM                         one call
  *   atoll-worker-launch PROGRAM --task FOLDER ARG...    a task; the worker gets the folder
  */
+/* Security of worker-launch. User: root, through setuid. Outside input: none. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>

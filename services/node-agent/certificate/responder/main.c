@@ -2,6 +2,7 @@
  * atoll-acme-responder PATH TEXT: answers the challenge http-01 on the listening socket that is its
  * descriptor 3. It runs as the user nobody, until node-agent kills it.
  */
+/* Security of acme-responder. User: nobody. Outside input: requests on port 80. */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

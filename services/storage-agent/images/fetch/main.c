@@ -5,6 +5,7 @@
  * Everything that a server sends is untrusted. So the program becomes the user nobody, without capabilities,
  * before it connects. The only file of Atoll that it can write is its descriptor 3.
  */
+/* Security of fetch. User: nobody. Outside input: answers of web servers and registries. */
 #include <errno.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -2,6 +2,7 @@
  * atoll-associate: lets a host that is not a node run a gateway. It creates the gateway's key, presents a
  * join token and saves the directory of nodes. The gateway then keeps that directory up to date.
  */
+/* Security of associate. User: atoll-gateway. Outside input: answers of a cluster. */
 #include <errno.h>
 #include <json-c/json.h>
 #include <limits.h>

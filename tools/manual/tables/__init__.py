@@ -1,0 +1,1 @@
+"""The tables of the manual that come from the code."""
