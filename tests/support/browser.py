@@ -130,6 +130,20 @@ class Browser:
         """Clicks the button or link with exactly this text or label. An open dialog or menu hides all others."""
         self.act(f"the control {name!r}", lambda: self.run(FIND, f"{within} :is({CONTROLS})", name, True), WebElement.click)
 
+    def open_subtab(self, name: str) -> None:
+        """Opens a tab of the second row, also one that is folded away."""
+        def attempt() -> bool:
+            if not (found := self.run(FIND, ".subtabs a, a[role=menuitem]", name, True)):
+                if self.all("[role=menu]"):
+                    self.keys(Keys.ESCAPE)
+                for more in self.all(".subtabs button"):
+                    more.click()
+                found = self.run(FIND, "a[role=menuitem]", name, True)
+            for link in found[:1]:
+                link.click()
+            return bool(found)
+        self.wait(f"the tab {name!r}", attempt)
+
     def read_preview(self) -> str:
         """Returns the text of the open question, once the server's preview has filled it."""
         self.find("dialog")

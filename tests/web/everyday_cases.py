@@ -130,6 +130,9 @@ class Everyday(FormCase):
                           ("download-allow", "Local addresses"), ("ledger onboot", "Start with the node"),
                           ("회계", "회계 서버"), ("minji", "Ask Minji")):
             self.search(text, hit)
+        for text, hit in (("restore", "Restore from"), ("undo", "Undo a change"), ("snapshot", "Take a snapshot"),
+                          ("vmotion", "Migrate"), ("backpu", "backup"), ("legder", "회계 서버"), ("s3", "S3")):
+            self.search(text, hit, CHOSEN)
         self.search("vlan", "Manual")
         page.inspect("search-words")
         self.search("proxy", "HTTP proxy", CHOSEN)
@@ -147,7 +150,11 @@ class Everyday(FormCase):
         for address, first, second in (("/pools", "Guests", "Pools"), ("/mappings/dir", "Nodes", "Folder mappings"),
                                        ("/access/event-keys", "Settings", "Event keys"),
                                        ("/notifications", "Settings", "Notifications"),
-                                       ("/replication", "Backup & replication", "Replication")):
+                                       ("/replication", "Backup & replication", "Replication"),
+                                       ("/ha", "Nodes & HA", "High availability"), ("/tasks", "Activity", "Tasks"),
+                                       ("/changes", "Activity", "Changes"), ("/access/audit", "Activity", "Audit log"),
+                                       ("/log", "Activity", "Cluster log"),
+                                       ("/notifications/deliveries", "Activity", "Deliveries")):
             self.page.go(address)
             self.page.find(".tabs [aria-current]", first)
             self.page.find(".subtabs [aria-current]", second)
@@ -173,7 +180,7 @@ class Everyday(FormCase):
         self.make_vm(7902, name="keyed")
         page.go("/guests?q=keyed")
         page.find(".tree a", "keyed")
-        page.run("document.querySelector('.tree > a').focus()")
+        page.run("document.querySelector('.tree > a:last-of-type').focus()")
         page.keys(Keys.TAB, Keys.ARROW_LEFT)
         page.gone(".tree a", "keyed")
         page.keys(Keys.ARROW_RIGHT)

@@ -39,7 +39,7 @@ class NetworkCase(unittest.TestCase):
 
     def add(self, tab: str = "") -> None:
         if tab:
-            self.page.press(tab, ".subtabs")
+            self.page.open_subtab(tab)
             self.page.find(".subtabs [aria-current]", tab)
         self.page.press("Add", ".split-main")
         self.page.find(VISIBLE_INPUTS)

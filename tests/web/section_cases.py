@@ -142,7 +142,7 @@ class Sections(BrowserCase):
         page.choose("[name=state]", "ignored")
         self.submit("Add")
         page.inspect("ha-resources")
-        page.press("Rules", ".subtabs")
+        page.open_subtab("HA rules")
         self.add(rule="paged")
         page.click("[name=nodes] [type=checkbox]")
         page.click("[name=resources] [value='vm:651']")
@@ -154,7 +154,7 @@ class Sections(BrowserCase):
         self.submit("Save")
         self.assertEqual(self.env.rest.get("/cluster/ha/rules/paged")["strict"], 1)
         self.delete("paged")
-        page.press("Resources", ".subtabs")
+        page.open_subtab("HA resources")
         self.delete("vm:651")
 
     def test_an_option_of_the_cluster_is_changed_and_undone(self) -> None:

@@ -63,7 +63,7 @@ class Fleets(FormCase):
     def begin_form(self, tab: str, name: str, source: int) -> None:
         page = self.page
         page.press("Guests", ".tabs")
-        page.press(tab, ".subtabs")
+        page.open_subtab(tab)
         page.press("Add")
         page.fill("form [name=fleet]", name)
         page.choose("form [name=from]", str(source))
@@ -92,6 +92,11 @@ class Fleets(FormCase):
         self.submit("Create")
         page.find(".facts", "2 of 2", WORK_SECONDS)
         self.rest.put("/cluster/fleets/web", **{"ready-after": 3})
+        page.find(".tree a[href='/fleets/web']")
+        self.assertEqual(page.all(".tree a", "web-"), [])
+        page.press("Open or close web", ".tree")
+        page.find(".tree .member", "web-2")
+        page.inspect("fleet-in-the-tree")
         page.press("Show log: web-1")
         page.find(".task-log")
         page.driver.back()

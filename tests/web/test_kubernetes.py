@@ -33,7 +33,7 @@ class Kubernetes(FormCase):
     def create(self) -> None:
         page = self.page
         page.press("Guests", ".tabs")
-        page.press("Kubernetes", ".subtabs")
+        page.open_subtab("Kubernetes")
         page.press("Add")
         page.fill("form [name=name]", "lab")
         self.assertLessEqual(len(page.all("form .input")), 8)

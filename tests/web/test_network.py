@@ -419,7 +419,7 @@ class Addresses(ClusterCase):
         self.fill(dnszone="example.org")
         self.submit("Add", "network-zone-servers")
         self.assertEqual([(zone["ipam"], zone["dns"]) for zone in self.entries("zones")], [("php", "names")])
-        page.press("IPAM", ".subtabs")
+        page.open_subtab("IPAM")
         page.find("tr", "office")
         page.inspect("network-ipams")
         self.use_menu("php", "Delete")
@@ -427,7 +427,7 @@ class Addresses(ClusterCase):
         page.find(".notice", "office")
         self.discard()
         for tab, name in (("IPAM", "php"), ("DNS", "names")):
-            page.press(tab, ".subtabs")
+            page.open_subtab(tab)
             self.use_menu(name, "Delete")
             page.press("Delete")
             page.gone(".section-list td", name)

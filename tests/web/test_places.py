@@ -35,6 +35,16 @@ return (async () => {
 })();
 """
 TABS = "return [...document.querySelectorAll('.tabs a, .subtabs a')].map((tab) => tab.getAttribute('href'))"
+FOLDED = """
+document.querySelector('.subtabs button')?.click();
+return new Promise((done) => setTimeout(done)).then(() => {
+    const links = [...document.querySelectorAll('[role=menu] a')].map((link) => [link.getAttribute('href'), link.innerText]);
+    document.body.dispatchEvent(new Event('pointerdown', {bubbles: true}));
+    return Object.fromEntries(links);
+});
+"""
+CURRENT = "return [...document.querySelectorAll(':is(.tabs, .subtabs) [aria-current]')].at(-1).getAttribute('href')"
+VIEWS_MAX = 40
 OPENERS = ".split-main :is(.section-tools > .main, .empty > .main, .settings-list .link, .section-list tr:first-child .link)"
 CARDS = "return [...document.querySelectorAll('.type-cards a')].map((card) => card.getAttribute('href'))"
 # Consoles are another document, and the firewall of a container has the views of that of a VM.
@@ -69,7 +79,7 @@ def furnish(env: NodeEnv) -> None:
         "match-severity": "warning,error", "match-field": "exact:type=vzdump,fencing", "match-calendar": "mon..fri 9-17"})
 
 
-class Places(unittest.TestCase):
+class Crawl(unittest.TestCase):
     env: NodeEnv
     page: Browser
     values: list[str]
@@ -80,7 +90,6 @@ class Places(unittest.TestCase):
         cls.env = NodeEnv()
         cls.addClassCleanup(cls.env.stop)
         cls.env.set_up_storage()
-        furnish(cls.env)
         cls.page = Browser(cls.env.node.url)
         cls.addClassCleanup(cls.page.quit)
         cls.page.log_in(ADMIN, cls.env.password)
@@ -94,17 +103,62 @@ class Places(unittest.TestCase):
         self.page.go(address)
         self.settle()
 
+
+class NewCluster(Crawl):
+    def crawl(self) -> tuple[set[str], dict[str, str]]:
+        """Returns the views of the datacenter that are in sight, and the folded ones with their names."""
+        found, shown, folded = ["/"], {"/ceph", "/sites"}, {}
+        for address in found:
+            self.visit(address)
+            found += [tab for tab in self.page.run(TABS) if tab not in found]
+            shown.add(self.page.run(CURRENT))
+            folded |= self.page.run(FOLDED)
+        return shown, folded
+
+    def is_found(self, address: str, name: str) -> bool:
+        """Tries the first hits of the search for the name."""
+        for position in range(1, 5):
+            self.page.fill(".search input", name)
+            self.page.find("#hits [role=option]", name)
+            for hit in self.page.all(f"#hits > :nth-child({position})", name):
+                hit.click()
+                self.settle()
+                if self.page.run(CURRENT) == address:
+                    return True
+        return False
+
+    def test_it_shows_few_views_and_the_search_finds_the_folded_ones(self) -> None:
+        shown, folded = self.crawl()
+        self.assertLessEqual(len(shown), VIEWS_MAX, sorted(shown))
+        self.assertLessEqual({"/changes", "/access/audit", "/backup-stores", "/backup-stores/s3", "/ha/status"}, shown)
+        self.assertLessEqual({"/kubernetes", "/network/fabrics", "/mappings/usb", "/ha/fencing", "/recovery"}, set(folded))
+        self.assertEqual([address for address, name in folded.items() if not self.is_found(address, name)], [])
+
+        self.env.rest.post("/cluster/firewall/aliases", name="office", cidr="192.0.2.0/24")
+        self.visit("/firewall")
+        self.page.find(".subtabs a", "Aliases")
+        self.assertEqual(self.page.errors(), [])
+
+
+class Places(Crawl):
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        furnish(cls.env)
+        cls.page.find(".tree", "wiki")
+
     def places(self) -> Iterator[str]:
         """Shows each place that a tab leads to, and those that have no tab."""
         found = ["/", f"/guest/{VM}", f"/guest/{CONTAINER}", f"/node/{self.env.name}", "/storage/local", "/storage/vault",
-                 "/pools/accounting", "/ceph", "/me", "/tasks", "/log", "/keys", "/create/vm", "/create/import", "/create/pve",
+                 "/pools/accounting", "/ceph", "/me", "/sites", "/keys", "/create/vm", "/create/import", "/create/pve",
                  "/create/plan", "/sites/updates", "/desktops/office", "/kubernetes-versions",
                  *(f"/fleets/{fleet}?action={form}" for fleet in ("shops", "office") for form in ("edit", "update")),
                  *(f"/guest/{VM}/hardware?{form}" for form in ("edit=scsi0", "edit=net0", "add=hostpci")),
                  f"/guest/{CONTAINER}/hardware?add=mp"]
         for address in found:
             self.visit(address)
-            found += [tab for tab in self.page.run(TABS) if tab not in found and not re.search(LEFT_OUT, tab)]
+            tabs = [*self.page.run(TABS), *self.page.run(FOLDED)]
+            found += [tab for tab in tabs if tab not in found and not re.search(LEFT_OUT, tab)]
             yield address
 
     def each(self, selector: str) -> Iterator[str]:

@@ -50,6 +50,7 @@ class Sites(FormCase):
 
     def setUp(self) -> None:
         self.page.log_in(ADMIN, self.bed.state["password"])
+        self.page.press("Open or close b", ".tree")
         self.addCleanup(lambda: self.assertEqual(self.page.errors(), []))
 
     @classmethod
@@ -84,8 +85,7 @@ class Sites(FormCase):
 
     def test_a_site_is_invited_added_changed_and_removed(self) -> None:
         page = self.page
-        page.press("Nodes", ".tabs")
-        page.press("Sites", ".subtabs")
+        page.press("Sites", ".tree")
         page.press("Invite another cluster")
         page.fill("form [name=name]", "watcher")
         page.press("Create the invitation")
@@ -99,6 +99,7 @@ class Sites(FormCase):
         page.inspect("sites-add")
         self.submit("Add")
         page.find(".tree .site", "second")
+        self.assertEqual([line.text.split()[0] for line in page.all(".tree .site")], ["b", "second", "Datacenter"])
         self.act_on("second", "Edit")
         page.fill("form [name=comment]", "The same cluster")
         self.submit()
@@ -124,10 +125,11 @@ class Sites(FormCase):
         page.fill("form [name=fingerprints]", fingerprint_of(self.bed.rest(FAR)))
         self.submit("Add")
         self.addCleanup(self.rest.delete, "/sites/old")
+        page.press("Open or close old", ".tree")
         page.find(".tree a[href='/site/old/guest/100']")
         self.bed.exec(NEAR, "sed", "-i", "s/^atoll: old/pve: old/",
                       f"{self.bed.node(NEAR).mount_point}/sites.cfg")
-        for place, kept, hidden in (("settings", "ACME", "Changes"), ("backup-jobs", "Replication", "Test restores")):
+        for place, kept, hidden in (("tasks", "Cluster log", "Changes"), ("backup-jobs", "Replication", "Backup stores")):
             page.open(f"/site/b/{place}")
             page.find(".subtabs a", hidden)
             page.open(f"/site/old/{place}")
@@ -269,7 +271,7 @@ class Sites(FormCase):
     def create_plan(self) -> None:
         page = self.page
         page.press("Backup & replication", ".tabs")
-        page.press("Recovery plans")
+        page.open_subtab("Recovery plans")
         page.find(".empty", "No recovery plans yet")
         page.press("Add")
         page.fill("[name=plan]", "office")

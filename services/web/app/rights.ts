@@ -39,6 +39,11 @@ export function mayCreateGuests(): boolean {
     return hasPlace('/create/vm') && mayAnywhere('VM.Allocate') && mayAnywhere('Datastore.AllocateSpace');
 }
 
+export function seesBackupStores(): boolean {
+    const paths = Object.keys(permissions.value ?? {}).filter((path) => path.startsWith('/datastore/'));
+    return paths.length > 0 || ['Audit', 'Allocate'].some((name) => may('/datastore', `Datastore.${name}`));
+}
+
 const hasSystemRights = computed(() => mayAnywhere('Sys.'));
 
 /** False for a user who only owns guests. The page shows such a user no nodes. */

@@ -10,6 +10,7 @@ const FIELDS = new Map<string, Test>([
     ['node', (resource, word) => resource.node.toLowerCase() === word],
     ['site', (resource, word) => (resource.site ?? LOCAL) === word],
     ['pool', (resource, word) => resource.pool.toLowerCase() === word],
+    ['owner', (resource, word) => resource.owner?.toLowerCase() === word],
     ['tag', (resource, word) => splitTags(resource.tags.toLowerCase()).includes(word)],
     ['status', (resource, word) => stateOf(resource).startsWith(word)],
     ['type', (resource, word) => resource.type === word || TYPE_NAMES[resource.type] === word],

@@ -6,6 +6,7 @@ const OWN_PLACES = [
     '/access/event-keys',
     '/backup-jobs/runs',
     '/backup-jobs/tests',
+    '/backup-stores/:tab?',
     '/backups',
     '/bin',
     '/ceph/:tab?',

@@ -13,6 +13,7 @@ const LABELS = [
     'tags',
     'pool',
     'template',
+    'owner',
     'ip',
     'mac',
 ] as const;

@@ -1,8 +1,12 @@
 // A second row of tabs inside a place.
 import type { ComponentChildren } from 'preact';
 import { hasPlace } from '../app/sites';
+import { foldRow } from '../core/tabs';
+import { Icon } from '../ui/icon';
+import { openMenu } from '../ui/menu';
 import { Empty, useTabRow } from '../ui/parts';
 import { t } from '../texts/common';
+import { useUnused, type Probe } from './use-unused';
 import './subtabs.css';
 
 export interface Subtab {
@@ -16,27 +20,54 @@ export interface SubtabLink {
     title: string;
     /** The tab begins a group. */
     apart?: boolean;
+    /** The tab stands behind "More", because the cluster does not use it or because it is rarely needed. */
+    folded?: boolean;
 }
 
 /** The row alone, for tabs that are places of their own. `current` is the address of one of them. */
 export function SubtabLinks(props: { label: string; links: SubtabLink[]; current: string }) {
     const row = useTabRow(props.current);
+    const [shown, more] = foldRow(
+        props.links.filter(({ href }) => hasPlace(href)),
+        props.current,
+    );
+    const items = more.map(({ href, title }) => ({ href, label: title }));
     return (
         <nav class="subtabs" aria-label={props.label} ref={row}>
-            {props.links
-                .filter(({ href }) => hasPlace(href))
-                .map(({ href, title, apart }, index) => (
-                    <a
-                        key={href}
-                        href={href}
-                        class={apart && index > 0 ? 'apart' : undefined}
-                        aria-current={href === props.current ? 'page' : undefined}
-                    >
-                        {title}
-                    </a>
-                ))}
+            {shown.map(({ href, title, apart }, index) => (
+                <a
+                    key={href}
+                    href={href}
+                    class={apart && index > 0 ? 'apart' : undefined}
+                    aria-current={href === props.current ? 'page' : undefined}
+                >
+                    {title}
+                </a>
+            ))}
+            {more.length > 0 && (
+                <button type="button" aria-haspopup="menu" onClick={(event) => openMenu(event, items)}>
+                    {t('more')}
+                    <Icon name="down" />
+                </button>
+            )}
         </nav>
     );
+}
+
+/** Like SubtabLinks, and folds each tab whose list is empty. `probes` names the lists by the address of their tab. */
+export function FoldingTabs(props: {
+    label: string;
+    links: SubtabLink[];
+    current: string;
+    probes: Record<string, Probe>;
+}) {
+    const isListed = (address: string) =>
+        hasPlace(address) && props.links.some(({ href }) => href === address);
+    const isUnused = useUnused(
+        Object.fromEntries(Object.entries(props.probes).filter(([href]) => isListed(href))),
+    );
+    const links = props.links.map((link) => ({ ...link, folded: link.folded || isUnused(link.href) }));
+    return <SubtabLinks label={props.label} links={links} current={props.current} />;
 }
 
 /** Shows the tab with the name `current`, or the first one. `row` replaces the row of links. */

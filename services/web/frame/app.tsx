@@ -20,8 +20,8 @@ import { Main } from './content';
 import { BottomBar, Foot } from './foot';
 import { Login } from './login';
 import { Top } from './top';
-import { Tree } from './tree';
 
+const Tree = lazy(() => import('./tree'), { quiet: true });
 const Work = lazy(() => import('./work'), { quiet: true });
 const hasWork = computed(
     () =>

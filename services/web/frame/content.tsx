@@ -9,7 +9,6 @@ import { currentSite, isLocal } from '../app/site';
 import { hasPlace, listedGuests } from '../app/sites';
 import { matchRoute } from '../core/route';
 import { firstRow } from '../core/tabs';
-import { SubtabLinks } from '../forms/subtabs';
 import { addressOf, places, type Place } from '../pages/places';
 import { lazy } from '../ui/lazy';
 import { Empty, Failure, Head, Skeleton, Tabs } from '../ui/parts';
@@ -18,6 +17,7 @@ import { formatNumber, formatTime } from '../words/format';
 import { t } from '../texts/frame';
 
 const ConsoleHost = lazy(() => import('./console-host'), { quiet: true });
+const PlacesRow = lazy(() => import('./places-row'), { quiet: true });
 const SiteNote = lazy(() => import('./site-note'), { quiet: true });
 
 /** The places that have a name and on which the user has a right. */
@@ -36,15 +36,6 @@ export function homeTitle(): string {
     return seesNodes() ? common('datacenter') : t('myGuests');
 }
 
-function GuestsTabs({ current }: { current: Place }) {
-    const links = listedPlaces()
-        .filter((place) => (place.under ?? place.path) === '/guests')
-        .map((place) => ({ href: addressOf(place), title: place.title!() }));
-    return links.length > 1 ? (
-        <SubtabLinks label={common('guests')} links={links} current={addressOf(current)} />
-    ) : null;
-}
-
 function DatacenterHead({ current }: { current: Place }) {
     if (isDesktopUser.value) return <Head title={t('myDesktops')} />;
     const guests = seesNodes() ? resourcesOf('qemu', 'lxc') : listedGuests();
@@ -57,14 +48,17 @@ function DatacenterHead({ current }: { current: Place }) {
         .filter((place) => place.tab)
         .map((place) => ({
             href: addressOf(place),
-            label: place.title!(),
+            label: (place.tabTitle ?? place.title!)(),
             current: place === current || addressOf(place) === current.under,
         }));
+    const tab = current.under ?? current.path;
     return (
         <>
             <Head title={homeTitle()} detail={t(seesNodes() ? 'counts' : 'ownCounts', counts)} />
             <Tabs label={common('datacenter')} tabs={tabs} />
-            {(current.under ?? current.path) === '/guests' && <GuestsTabs current={current} />}
+            {['/guests', '/tasks'].includes(tab) && (
+                <PlacesRow key={tab} tab={tab} current={addressOf(current)} />
+            )}
         </>
     );
 }

@@ -7,6 +7,7 @@ import { Icon, type IconName } from '../ui/icon';
 import { TaskLink, TaskResult, TaskTable } from '../ui/tasks';
 import { t as common } from '../texts/common';
 import { t } from '../texts/frame';
+import { t as places } from '../texts/places';
 import { homeTitle } from './content';
 
 const SHOWN_TASKS = 30;
@@ -62,7 +63,7 @@ export function BottomBar() {
         <nav class="bottom-bar" aria-label={t('mainPlaces')}>
             {link('/', 'datacenter', homeTitle())}
             {link('/guests', 'qemu', common('guests'))}
-            {link('/tasks', unseenFailures().length ? 'warning' : 'list', common('tasks'))}
+            {link('/tasks', unseenFailures().length ? 'warning' : 'list', places('activity'))}
             {link('/more', 'dots', common('more'))}
         </nav>
     );

@@ -9,7 +9,7 @@ import { currentSite, isLocal, withSite } from '../app/site';
 import { othersOf } from '../app/sites';
 import { makeFilter, searchResources } from '../core/filter';
 import { addressesOf, isGuest, placeOf, type Guest, type Resource } from '../core/resource';
-import { beginsWords, findEntries, splitPhrase, wordsOf } from '../core/search';
+import { beginsWords, findEntries, findMistyped, splitPhrase, wordsOf } from '../core/search';
 import { guestTabs } from '../pages/guest/guest-tabs';
 import { GuestIcons } from '../ui/guest-marks';
 import { Icon, StateIcon } from '../ui/icon';
@@ -126,6 +126,22 @@ function phraseHits(words: string[], guests: Resource[]): Hit[] {
     return shown ? [...hits, ...guestHits(shown, actionsNamed(words), words)] : hits;
 }
 
+/** A guess leads only to places, never to an action. */
+function mistypedHits(words: string[], resources: Resource[], destinations: Destination[]): Hit[] {
+    const named = resources.map((resource) => ({
+        label: resource.name,
+        terms: resource.plainName,
+        resource,
+    }));
+    const places = destinations.filter(({ address }) => address);
+    return [
+        ...findMistyped(named, words)
+            .slice(0, MAX_OBJECTS)
+            .map(({ resource }) => resourceHit(resource)),
+        ...findMistyped(places, words).slice(0, MAX_OTHERS).map(placeHit),
+    ];
+}
+
 export function findHits(text: string): Hit[] {
     const { deleted, notes, manual } = textHits(text);
     if (!text) return [];
@@ -137,20 +153,21 @@ export function findHits(text: string): Hit[] {
         ...listPools(own),
         ...othersOf('storage', 'node', 'pool'),
     ];
-    const places = findEntries(
-        [...listDestinations(), ...(later.value?.listFormDestinations(words) ?? [])],
-        words,
-    );
+    const destinations = [...listDestinations(), ...(later.value?.listFormDestinations(words) ?? [])];
+    const resources = [...guests, ...others];
+    const exact = [
+        ...searchResources(resources, text, MAX_RESOURCES).map(resourceHit),
+        ...phraseHits(words, guests).slice(0, MAX_OTHERS),
+        ...findEntries(destinations, words).slice(0, MAX_OTHERS).map(placeHit),
+        ...deleted,
+    ];
     const list = {
         icon: <Icon name="list" tone="off" />,
         label: frame('searchGuests', { text }),
         run: () => go(`/guests?q=${encodeURIComponent(text)}`),
     };
     return [
-        ...searchResources([...guests, ...others], text, MAX_RESOURCES).map(resourceHit),
-        ...phraseHits(words, guests).slice(0, MAX_OTHERS),
-        ...places.slice(0, MAX_OTHERS).map(placeHit),
-        ...deleted,
+        ...(exact.length > 0 ? exact : mistypedHits(words, resources, destinations)),
         ...(guests.some(makeFilter(text)) ? [list, ...notes, ...manual] : [...notes, ...manual, list]),
     ];
 }

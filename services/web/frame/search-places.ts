@@ -1,6 +1,7 @@
 // The places and tabs that the search knows.
 import { resourcesOf } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
+import { go } from '../app/router';
 import { hasPlace, sites } from '../app/sites';
 import { matchRoute } from '../core/route';
 import type { Resource } from '../core/resource';
@@ -13,13 +14,22 @@ import { t as common } from '../texts/common';
 import { t } from '../texts/search';
 import { t as terms } from '../texts/terms';
 import type { IconName } from '../ui/icon';
+import { notify } from '../ui/notices';
 import { listedPlaces } from './content';
 
+const WISHES = {
+    restore: '/backups',
+    undo: '/changes',
+    undelete: '/bin',
+    snapshot: '/guests',
+    migrate: '/guests',
+};
 const UPLOADED = ['iso', 'vztmpl', 'import'];
 /** The table of the help has a line for each tab but the first. */
 const TABS = [
     '/access/users',
     '/mappings/pci',
+    '/settings/acme/dns',
     ...Object.keys(help).filter((key) => /^\/[\w-]+\/[\w-]+$/.test(key)),
 ];
 
@@ -41,7 +51,7 @@ function listPlaces(): Destination[] {
     const own = listed.map((place) => ({
         address: addressOf(place),
         label: place.title!(),
-        terms: termsOf(addressOf(place)),
+        terms: `${termsOf(addressOf(place))} ${place.tabTitle?.() ?? ''}`,
     }));
     const tabs = [...new Set(TABS)].flatMap((address) => {
         const place = places.find(({ path }) => matchRoute(path, address));
@@ -49,13 +59,29 @@ function listPlaces(): Destination[] {
         return [
             {
                 address,
-                label: t.known(address.replace(/.*\//, '')),
+                label: t.known(t.has(address) ? address : address.replace(/.*\//, '')),
                 detail: place.title!(),
                 terms: termsOf(address),
             },
         ];
     });
     return [...own, ...tabs];
+}
+
+/** What people want to do, with the place for it. Some first need a guest, and a notice then tells the next step. */
+function listWishes(): Destination[] {
+    const listed = listedPlaces().map(addressOf);
+    return Object.entries(WISHES)
+        .filter(([, address]) => listed.includes(address))
+        .map(([name, address]) => ({
+            address,
+            label: t.known(`wish ${name}`),
+            terms: termsOf(`wish ${name}`),
+            run: () => {
+                go(address);
+                if (t.has(`next ${name}`)) notify(t.known(`next ${name}`));
+            },
+        }));
 }
 
 function listNodeTabs({ node }: Resource): Destination[] {
@@ -91,6 +117,7 @@ export function listDestinations(): Destination[] {
         resourcesOf('storage').map((storage) => [storage.shared ? storage.name : storage.id, storage]),
     );
     return [
+        ...listWishes(),
         ...listPlaces(),
         ...sites.value.map(({ site, comment }) => ({
             address: atSite(site, '/'),

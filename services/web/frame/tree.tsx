@@ -2,12 +2,13 @@
 import { computed } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
 import { findGuest, poolTitle, resourcesOf, store } from '../app/resources';
-import { seesNodes } from '../app/rights';
+import { may, mayBelow, seesNodes } from '../app/rights';
 import { path, query } from '../app/router';
 import { stored } from '../app/settings';
 import { currentSite, isLocal } from '../app/site';
-import { findResource, findSite, others, othersOf, siteReader, sites } from '../app/sites';
+import { findResource, findSite, hasSites, others, othersOf, siteReader, sites } from '../app/sites';
 import { sortResources } from '../core/filter';
+import { placeOfOwner } from '../core/fleet';
 import { FEW_GUESTS, isGuest, placeOf, stateOf, type Guest, type Resource } from '../core/resource';
 import { atSite, LOCAL } from '../core/site';
 import { groupResources, type Group, type TreeView } from '../core/tree';
@@ -20,6 +21,8 @@ import { TreeTags } from '../ui/tags';
 import { t as common } from '../texts/common';
 import { formatNumber } from '../words/format';
 import { t } from '../texts/frame';
+import { t as owners } from '../texts/guest-owner';
+import { t as places } from '../texts/places';
 import { textsArrived } from '../words/words';
 import { homeTitle } from './content';
 
@@ -45,10 +48,14 @@ interface Line {
 const keyOf = ({ site, name, isSite }: Branch) =>
     isSite ? site : `${site === LOCAL ? '' : `${site}:`}${view.value}/${name}`;
 
+/** Fleets and the other sites start closed. */
 function isOpen(group: Branch): boolean {
     const isShown = group.site === currentSite;
     const count = store.ids.value.length + (isShown ? 0 : others.ids.value.length);
-    return opened.value[keyOf(group)] ?? ((isShown && group.isSite) || count <= FEW_RESOURCES);
+    const startsOpen = group.isSite
+        ? isShown || group.site === LOCAL
+        : !group.isFleet && count <= FEW_RESOURCES;
+    return opened.value[keyOf(group)] ?? startsOpen;
 }
 
 /** A user who owns a few guests gets a plain list of them. */
@@ -69,17 +76,16 @@ function linesOf(site: string, resources: Resource[]): Line[] {
         ]);
 }
 
-/** The order is the same at every site: the local cluster, and then the sites. */
+/** The order is the same at every site: the sites, and then the local cluster. Alone, that needs no line. */
 const lines = computed((): Line[] => {
     const far = othersOf(...TYPES);
     const contentOf = (site: string) =>
         linesOf(site, site === currentSite ? resourcesOf(...TYPES) : far.filter((one) => one.site === site));
-    return contentOf(LOCAL).concat(
-        sites.value.flatMap(({ site }) => {
-            const group = { site, name: site, members: [], isSite: true };
-            return [{ group }, ...(isOpen(group) ? contentOf(site) : [])];
-        }),
-    );
+    if (!hasSites.value) return contentOf(LOCAL);
+    return [...sites.value.map(({ site }) => site), LOCAL].flatMap((site) => {
+        const group = { site, name: site, members: [], isSite: true };
+        return [{ group }, ...(isOpen(group) ? contentOf(site) : [])];
+    });
 });
 
 /** The way to a site loads the page anew, so the tree must find the place again. */
@@ -94,7 +100,7 @@ const arrivalLine = computed(() => {
 const addressAt = (site: string, place: string) => (site === currentSite ? place : atSite(site, place));
 
 function classOf({ site, isSite }: Branch): string {
-    if (site === LOCAL) return '';
+    if (!hasSites.value) return '';
     return isSite ? 'site' : findSite(site)?.status === 'away' ? 'in-site away' : 'in-site';
 }
 
@@ -106,8 +112,20 @@ function isCurrent(address: string): boolean {
     return sameQuery && `${path.value}/`.startsWith(`${place}/`);
 }
 
-function describeGroup({ name, site, isSite }: Branch): { label: string; address: string } {
-    if (isSite) return { label: name, address: '/' };
+const localTitle = () => (isLocal ? homeTitle() : common('datacenter'));
+
+/** A user who may not see the fleet gets the list of its members. */
+function describeFleet({ name: owner, site }: Branch) {
+    const [kind, name] = owner.split('/');
+    const isListed = site === currentSite && mayBelow('/fleets', 'VM.Audit');
+    const address = isListed ? placeOfOwner(kind, name) : `/guests?q=owner:${owner}`;
+    return { label: name, address, title: `${owners.known(kind)} ${name}` };
+}
+
+function describeGroup(group: Branch): { label: string; address: string; title?: string } {
+    const { name, site, isSite, isFleet } = group;
+    if (isFleet) return describeFleet(group);
+    if (isSite) return { label: site === LOCAL ? localTitle() : name, address: '/' };
     if (view.value === 'node') return { label: name, address: `/node/${encodeURIComponent(name)}` };
     if (!name) return { label: t('ungrouped'), address: '/guests' };
     const address = `/guests?q=${view.value}:${encodeURIComponent(name)}`;
@@ -129,12 +147,13 @@ interface LineProps {
 }
 
 function GroupLine({ group, style, link }: LineProps) {
-    const { label, address: place } = describeGroup(group);
+    const { label, title, address: place } = describeGroup(group);
     const address = addressAt(group.site, place);
     const site = group.isSite ? findSite(group.site) : undefined;
     const absence = siteReader.value?.describeAbsence(site?.site);
     const prefix = group.site === currentSite ? '' : `${group.site}:`;
-    const node = view.value === 'node' && !site ? findResource(`${prefix}node/${group.name}`) : undefined;
+    const node =
+        view.value === 'node' && !group.isSite ? findResource(`${prefix}node/${group.name}`) : undefined;
     const count = site?.guests ?? (node ? group.members.filter(isGuest) : group.members).length;
     const toggle = () => setOpen(group, !isOpen(group));
     return (
@@ -150,13 +169,15 @@ function GroupLine({ group, style, link }: LineProps) {
             <a
                 {...link}
                 href={address}
-                title={absence}
+                title={absence ?? title}
                 aria-current={(group.name && isCurrent(address)) || undefined}
             >
                 {site && <Icon name={absence ? 'warning' : 'globe'} tone={absence ? 'bad' : 'off'} />}
+                {group.isSite && group.site === LOCAL && <Icon name="datacenter" tone="off" />}
+                {group.isFleet && <Icon name="copy" tone="off" />}
                 {node && <StateIcon resource={node} />}
                 <span class="ellipsis">{label}</span>
-                <small>{formatNumber(count)}</small>
+                {(site || !group.isSite) && <small>{formatNumber(count)}</small>}
                 {absence && <span class="mark badge warn">{common('away')}</span>}
                 <MaintenanceMark node={node} />
             </a>
@@ -238,7 +259,7 @@ function useCursor() {
     return { cursor, setCursor, onKeyDown, focusIfWanted };
 }
 
-export function Tree() {
+export default function Tree() {
     const shown = lines.value;
     const { cursor, setCursor, onKeyDown, focusIfWanted } = useCursor();
     const row = (index: number, style: string, isStop: boolean) => {
@@ -261,10 +282,18 @@ export function Tree() {
                 <option value="pool">{t('byPool')}</option>
                 <option value="tag">{t('byTag')}</option>
             </select>
-            <a href={addressAt(LOCAL, '/')} aria-current={(isLocal && path.value === '/') || undefined}>
-                <Icon name="datacenter" tone="off" />
-                {isLocal ? homeTitle() : common('datacenter')}
-            </a>
+            {(hasSites.value || may('/sites', 'Sys.Audit')) && (
+                <a href="/sites" aria-current={isCurrent('/sites') || undefined}>
+                    <Icon name="globe" tone="off" />
+                    {places('sites')}
+                </a>
+            )}
+            {!hasSites.value && (
+                <a href={addressAt(LOCAL, '/')} aria-current={(isLocal && path.value === '/') || undefined}>
+                    <Icon name="datacenter" tone="off" />
+                    {localTitle()}
+                </a>
+            )}
             <Rows
                 name="tree"
                 label={t('tree')}

@@ -1,6 +1,6 @@
 // The table of places. The first match wins.
 import type { ComponentType } from 'preact';
-import { mayBelow } from '../app/rights';
+import { may, mayBelow, seesBackupStores } from '../app/rights';
 import type { RouteParams } from '../core/route';
 import { lazy } from '../ui/lazy';
 import { t } from '../texts/places';
@@ -17,6 +17,8 @@ export interface Place {
     title?: () => string;
     /** The place is a tab of the datacenter. The frame then draws the head and the tabs. */
     tab?: boolean;
+    /** The name of the tab, if it stands for more than its own place. */
+    tabTitle?: () => string;
     /** The tab has so many views that it draws a head and tabs of its own. */
     hasHead?: boolean;
     /** The address of the tab that stands for this one in the first row. */
@@ -40,7 +42,7 @@ const seesFleets = () => mayBelow('/fleets', 'VM.Audit');
 export const places: Place[] = [
     { path: '/', view: lazy(() => import('./home/home')), title: () => t('summary'), tab: true },
     { path: '/guests', view: lazy(() => import('./guests/guests')), title: () => t('guests'), tab: true },
-    { path: '/nodes/:tab?', view: lazy(() => import('./node/nodes')), title: () => t('nodes'), tab: true, needs: ['Sys.'] },
+    { path: '/nodes/:tab?', view: lazy(() => import('./node/nodes')), title: () => t('nodes'), tabTitle: () => t('nodesAndHa'), tab: true, needs: ['Sys.'] },
     // Further tabs of the datacenter
     { path: '/storage', view: lazy(() => import('./storage/storages')), title: () => t('storage'), tab: true, needs: ['Datastore.'] },
     { path: '/ceph/:tab?', view: lazy(() => import('./ceph/ceph')), title: () => 'Ceph', tab: true, hasHead: true, under: '/storage', needs: ['Sys.Audit'] },
@@ -48,16 +50,22 @@ export const places: Place[] = [
     { path: '/firewall/:tab?', view: lazy(() => import('./firewall/firewall')), title: () => t('firewall'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup/backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
     { path: '/backups', view: lazy(() => import('./backup/all-backups')), title: () => t('backups'), tab: true, under: '/backup-jobs', needs: ['VM.Backup', 'Datastore.Allocate'] },
+    { path: '/backup-stores/:tab?', view: lazy(() => import('./backup/backup-stores')), title: () => t('backupStores'), tab: true, under: '/backup-jobs', allows: seesBackupStores },
     { path: '/pools', view: lazy(() => import('./access/pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
     { path: '/fleets', view: lazy(() => import('./fleet/fleets')), title: () => t('fleets'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/desktop-pools', view: lazy(() => import('./fleet/desktop-pools')), title: () => t('desktopPools'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/kubernetes', view: lazy(() => import('./fleet/kubernetes')), title: () => 'Kubernetes', tab: true, under: '/guests', allows: seesFleets },
     { path: '/bin', view: lazy(() => import('./guests/guests-bin')), title: () => t('bin'), tab: true, under: '/guests', needs: ['VM.Allocate', 'Datastore.Allocate'] },
-    { path: '/ha/:tab?', view: lazy(() => import('./ha/ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/ha/:tab?', view: lazy(() => import('./ha/ha')), title: () => t('ha'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
     { path: '/replication', view: lazy(() => import('./backup/replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
     { path: '/recovery', view: lazy(() => import('./site/recovery')), title: () => t('recovery'), tab: true, under: '/backup-jobs', needs: ['Sys.Audit'] },
-    { path: '/sites', view: lazy(() => import('./site/sites')), title: () => t('sites'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
-    { path: '/sites/updates', view: lazy(() => import('./site/sites-updates')), title: () => t('siteUpdates'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
+    { path: '/sites', view: lazy(() => import('./site/sites')), title: () => t('sites'), needs: ['Sys.Audit'] },
+    { path: '/sites/updates', view: lazy(() => import('./site/sites-updates')), title: () => t('siteUpdates'), needs: ['Sys.Audit'] },
+    { path: '/tasks', view: lazy(() => import('./activity/tasks')), title: () => t('tasks'), tabTitle: () => t('activity'), tab: true },
+    { path: '/changes', view: lazy(() => import('./activity/changes')), title: () => t('changes'), tab: true, under: '/tasks', needs: ['Sys.Audit'] },
+    { path: '/access/audit', view: lazy(() => import('./activity/audit-log')), title: () => t('audit'), tab: true, under: '/tasks', allows: () => may('/', 'Sys.Syslog') },
+    { path: '/log', view: lazy(() => import('./activity/cluster-log')), title: () => t('log'), tab: true, under: '/tasks', needs: ['Sys.'] },
+    { path: '/notifications/deliveries', view: lazy(() => import('./activity/deliveries')), title: () => t('deliveries'), tab: true, under: '/tasks', needs: ['Mapping.'] },
     { path: '/access/event-keys', view: lazy(() => import('./cluster/event-keys')), title: () => t('eventKeys'), tab: true, under: '/settings', needs: ACCESS_NEEDS },
     { path: '/access/:tab?', view: lazy(() => import('./access/access')), title: () => t('access'), tab: true, needs: ACCESS_NEEDS },
     { path: '/mappings/:tab?', view: lazy(() => import('./cluster/mappings')), title: () => t('mappings'), tab: true, under: '/nodes', needs: ['Mapping.'] },
@@ -66,7 +74,6 @@ export const places: Place[] = [
     { path: '/settings/acme/:tab?', view: lazy(() => import('./cluster/acme')), title: () => 'ACME', tab: true, under: '/settings', needs: ['Sys.Modify'] },
     { path: '/notifications/:tab?', view: lazy(() => import('./cluster/notifications')), title: () => t('notifications'), tab: true, under: '/settings', needs: ['Mapping.'] },
     { path: '/settings/images', view: lazy(() => import('./create/image-sources')), title: () => t('imageSources'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
-    { path: '/changes', view: lazy(() => import('./activity/changes')), title: () => t('changes'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
 
     // Guests and storages
     { path: '/guest/:vmid/:tab?', view: lazy(() => import('./guest/guest')) },
@@ -90,9 +97,7 @@ export const places: Place[] = [
 
     // Nodes, tasks and the user
     { path: '/node/:node/:tab?', view: lazy(() => import('./node/node')) },
-    { path: '/tasks', view: lazy(() => import('./activity/tasks')), title: () => t('tasks') },
     { path: '/task/:upid', view: lazy(() => import('./activity/task')) },
-    { path: '/log', view: lazy(() => import('./activity/cluster-log')), title: () => t('log'), needs: ['Sys.'] },
     { path: '/me/:tab?', view: lazy(() => import('./access/me')), title: () => t('me') },
     { path: '/keys', view: lazy(() => import('./access/keys')), title: () => t('keys') },
     { path: '/more', view: lazy(() => import('./home/more')) },

@@ -4,9 +4,10 @@ import { nameOfKey } from '../core/keys';
 import { searchManual, sectionsOf } from '../core/manual-search';
 import { eventsOf, withEvents } from '../core/matcher';
 import { completeRow } from '../core/resource';
-import { findEntries } from '../core/search';
+import { findEntries, findMistyped } from '../core/search';
 import { healthOf } from '../core/storage-health';
 import { typesIn } from '../core/storage-types';
+import { foldRow } from '../core/tabs';
 import storageTypes from '../gen/storage-types.json';
 import { equal, test } from './check';
 
@@ -20,6 +21,23 @@ test('a word in the label ranks above a synonym', () => {
     equal(find('nfs'), ['New storage: NFS', 'Storage']);
     equal(find('http_proxy'), ['Proxy']);
     equal(find('-'), []);
+});
+
+test('one typing error in a word is forgiven, but not two, and none in a short word', () => {
+    const finds = (word: string) => findMistyped([{ label: 'All backups' }], [word]).length;
+    equal(['backpu', 'bakcups', 'bckup', 'baackup', 'vackup', 'backupss'].map(finds), [1, 1, 1, 1, 1, 1]);
+    equal(['bakcpu', 'vickup', 'bak'].map(finds), [0, 0, 0]);
+});
+
+test('a row folds unused tabs and those beyond ten, but never the current one', () => {
+    const fold = (names: string, current: string) =>
+        foldRow(
+            names.split('').map((href) => ({ href, folded: href < 'a' })),
+            current,
+        ).map((tabs) => tabs.map(({ href }) => href).join(''));
+    equal(fold('aBcD', 'D'), ['acD', 'B']);
+    equal(fold('abcdefghij', 'a'), ['abcdefghij', '']);
+    equal(fold('abcdefghijk', 'k'), ['abcdefghk', 'ij']);
 });
 
 test('the manual is searched by the beginnings of words, headings first', () => {

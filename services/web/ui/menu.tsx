@@ -17,13 +17,21 @@ export interface MenuItem {
     checked?: () => boolean;
 }
 
+export interface MenuLink {
+    href: string;
+    label: string;
+    group?: number;
+}
+
+type Entry = MenuItem | MenuLink;
+
 const MARGIN = 8;
-const shown = signal<{ items: MenuItem[]; x: number; y: number; opener: HTMLElement } | null>(null);
+const shown = signal<{ items: Entry[]; x: number; y: number; opener: HTMLElement } | null>(null);
 
 /** Opens the menu below the event's element, or at the pointer for a right click. */
 export function openMenu(
     event: MouseEvent,
-    items: MenuItem[],
+    items: Entry[],
     opener = event.currentTarget as HTMLElement,
 ): void {
     event.preventDefault();
@@ -69,16 +77,16 @@ export function MenuHost() {
         box.showPopover();
         box.style.left = `${Math.max(MARGIN, Math.min(menu.x, innerWidth - box.offsetWidth - MARGIN))}px`;
         box.style.top = `${Math.max(MARGIN, Math.min(menu.y, innerHeight - box.offsetHeight - MARGIN))}px`;
-        box.querySelector('button')?.focus();
+        box.querySelector<HTMLElement>('button, a')?.focus();
         // The browser's own dismissal would close the menu when the right button is released.
         const dismiss = (event: Event) => box.contains(event.target as Node) || (shown.value = null);
         addEventListener('pointerdown', dismiss);
         return () => removeEventListener('pointerdown', dismiss);
     }, [menu]);
     const onKeyDown = (event: KeyboardEvent) => {
-        const buttons = [...element.current!.querySelectorAll('button')];
+        const buttons = [...element.current!.querySelectorAll<HTMLElement>('button, a')];
         const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-        const index = buttons.indexOf(document.activeElement as HTMLButtonElement);
+        const index = buttons.indexOf(document.activeElement as HTMLElement);
         if (step) buttons.at((index + step) % buttons.length)?.focus();
         else if (event.key === 'Escape' || event.key === 'Tab') close();
         else return;
@@ -98,7 +106,13 @@ export function MenuHost() {
                 {menu.items.map((item, index) => (
                     <>
                         {index > 0 && item.group !== menu.items[index - 1].group && <hr />}
-                        <MenuButton item={item} choose={choose} />
+                        {'href' in item ? (
+                            <a role="menuitem" href={item.href} onClick={close}>
+                                {item.label}
+                            </a>
+                        ) : (
+                            <MenuButton item={item} choose={choose} />
+                        )}
                     </>
                 ))}
             </div>

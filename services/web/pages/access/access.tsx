@@ -16,7 +16,6 @@ import { usePathChoices } from './access-paths';
 import { Permissions } from './access-permissions';
 import { AccessTabs } from './access-tabs';
 import { useNewUserForm } from './access-user-form';
-import { AuditLog } from '../activity/audit-log';
 import { recoveryForm, useConfirmation } from './factor-forms';
 import Factors from './factors';
 import type { PlaceProps } from '../places';
@@ -203,8 +202,6 @@ export default function Access({ params }: PlaceProps) {
         { name: 'factors', title: t('factors'), view: Factors },
         { name: 'realms', title: t('realms'), view: Realms },
         { name: 'sync', title: t('sync'), view: SyncJobs },
-
-        { name: 'audit', title: t('audit'), view: AuditLog },
         { name: 'check', title: t('check'), view: Check },
     ];
     return <Subtabs label={t('access')} base="/access" tabs={tabs} current={params.tab} row={AccessTabs} />;

@@ -49,7 +49,7 @@ function columns(rows: Entry[]): Column<Entry>[] {
     ];
 }
 
-export function AuditLog() {
+export default function AuditLog() {
     const typed = query.value.get('q') ?? '';
     const until = Number(query.value.get('until')) || undefined;
     const [search, setSearch] = useState(typed);

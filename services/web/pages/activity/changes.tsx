@@ -4,7 +4,6 @@ import { Card } from '../../ui/parts';
 import { t } from '../../texts/changes';
 import { t as common } from '../../texts/common';
 import { ChangeList } from './changes-list';
-import { SettingsTabs } from '../cluster/settings-tabs';
 
 const AREAS: Record<string, string> = {
     guests: 'guest',
@@ -21,7 +20,7 @@ const AREAS: Record<string, string> = {
         'datacenter,notification,metric-server,acme-plugin,pci-mapping,usb-mapping,dir-mapping,cpu-model,file',
 };
 
-function FilteredChanges() {
+export default function Changes() {
     const area = query.value.get('area') ?? '';
     const user = query.value.get('user') ?? '';
     return (
@@ -57,14 +56,5 @@ function FilteredChanges() {
                 <ChangeList key={`${area} ${user}`} kind={AREAS[area]} user={user || undefined} />
             </Card>
         </div>
-    );
-}
-
-export default function Changes() {
-    return (
-        <>
-            <SettingsTabs current="/changes" />
-            <FilteredChanges />
-        </>
     );
 }

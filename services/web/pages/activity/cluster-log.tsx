@@ -2,7 +2,7 @@
 import { query, setQuery } from '../../app/router';
 import { useApi } from '../../app/use-api';
 import { parseUpid } from '../../core/task';
-import { Card, Head, Loaded, Table, type Column } from '../../ui/parts';
+import { Card, Loaded, Table, type Column } from '../../ui/parts';
 import { describeTask } from '../../ui/tasks';
 import { t as common } from '../../texts/common';
 import { formatTime } from '../../words/format';
@@ -47,30 +47,27 @@ export default function ClusterLog() {
         },
     ];
     return (
-        <>
-            <Head title={placeNames('log')} />
-            <div class="page">
-                <input
-                    type="search"
-                    class="filter"
-                    aria-label={t('filter')}
-                    placeholder={t('filter')}
-                    value={text}
-                    onInput={(event) => setQuery({ q: event.currentTarget.value })}
-                />
-                <Card>
-                    <Loaded from={log}>
-                        {(rows) => (
-                            <Table
-                                label={placeNames('log')}
-                                columns={columns}
-                                rows={rows.filter(matches)}
-                                empty={t('emptyLog')}
-                            />
-                        )}
-                    </Loaded>
-                </Card>
-            </div>
-        </>
+        <div class="page">
+            <input
+                type="search"
+                class="filter"
+                aria-label={t('filter')}
+                placeholder={t('filter')}
+                value={text}
+                onInput={(event) => setQuery({ q: event.currentTarget.value })}
+            />
+            <Card>
+                <Loaded from={log}>
+                    {(rows) => (
+                        <Table
+                            label={placeNames('log')}
+                            columns={columns}
+                            rows={rows.filter(matches)}
+                            empty={t('emptyLog')}
+                        />
+                    )}
+                </Loaded>
+            </Card>
+        </div>
     );
 }

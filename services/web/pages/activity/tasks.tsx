@@ -2,11 +2,9 @@
 import { query, setQuery } from '../../app/router';
 import { allTasks } from '../../app/tasks';
 import { outcomeOf, type Task } from '../../core/task';
-import { Card, Head } from '../../ui/parts';
+import { Card } from '../../ui/parts';
 import { describeTask, TaskTable } from '../../ui/tasks';
-import { t as placeNames } from '../../texts/places';
 import { t } from '../../texts/tasks';
-import { mayAnywhere } from '../../app/rights';
 
 export function OnlyFailed() {
     return (
@@ -32,30 +30,21 @@ export default function Tasks() {
         return wanted && words.every((word) => line.includes(word));
     };
     return (
-        <>
-            <Head title={placeNames('tasks')}>
-                {mayAnywhere('Sys.') && (
-                    <a class="btn" href="/log">
-                        {placeNames('log')}
-                    </a>
-                )}
-            </Head>
-            <div class="page">
-                <div class="row">
-                    <input
-                        type="search"
-                        class="filter"
-                        aria-label={t('filter')}
-                        placeholder={t('filter')}
-                        value={text}
-                        onInput={(event) => setQuery({ q: event.currentTarget.value })}
-                    />
-                    <OnlyFailed />
-                </div>
-                <Card>
-                    <TaskTable tasks={allTasks.value.filter(matches)} />
-                </Card>
+        <div class="page">
+            <div class="row">
+                <input
+                    type="search"
+                    class="filter"
+                    aria-label={t('filter')}
+                    placeholder={t('filter')}
+                    value={text}
+                    onInput={(event) => setQuery({ q: event.currentTarget.value })}
+                />
+                <OnlyFailed />
             </div>
-        </>
+            <Card>
+                <TaskTable tasks={allTasks.value.filter(matches)} />
+            </Card>
+        </div>
     );
 }

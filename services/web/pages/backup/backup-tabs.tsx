@@ -1,20 +1,32 @@
 // The second row of tabs in the backups of the datacenter.
-import { may, mayAnywhere } from '../../app/rights';
+import { may, mayAnywhere, seesBackupStores } from '../../app/rights';
 import { isLocal } from '../../app/site';
-import { SubtabLinks } from '../../forms/subtabs';
+import { FoldingTabs } from '../../forms/subtabs';
 import { t } from '../../texts/backup-jobs';
 import { t as places } from '../../texts/places';
 
+const PROBES = {
+    '/backup-jobs/runs': '/cluster/backup-info/runs',
+    '/backup-jobs/tests': '/cluster/jobs/restore-test',
+    '/recovery': '/cluster/recovery',
+};
+
 export function BackupTabs({ current }: { current: string }) {
-    const names = mayAnywhere('Sys.Audit') ? (['jobs', 'runs', 'uncovered', 'tests'] as const) : [];
+    if (!mayAnywhere('Sys.Audit')) return null; // the first row then has these places
+    const ofJobs = (name: 'jobs' | 'runs' | 'uncovered' | 'tests') => ({
+        href: `/backup-jobs/${name}`,
+        title: t(name),
+    });
     const links = [
-        ...names.map((name) => ({ href: `/backup-jobs/${name}`, title: t(name) })),
-        ...(mayAnywhere('VM.Backup', 'Datastore.Allocate')
-            ? [{ href: '/backups', title: places('backups') }]
-            : []),
-        ...(mayAnywhere('VM.Replicate') ? [{ href: '/replication', title: places('replication') }] : []),
-        ...(isLocal && may('/sites', 'Sys.Audit') ? [{ href: '/recovery', title: places('recovery') }] : []),
-    ];
-    if (names.length === 0) return null; // the first row then has these places
-    return <SubtabLinks label={t('jobs')} links={links} current={current} />;
+        ofJobs('jobs'),
+        mayAnywhere('VM.Backup', 'Datastore.Allocate') && { href: '/backups', title: places('backups') },
+        ofJobs('runs'),
+        ofJobs('uncovered'),
+        ofJobs('tests'),
+        seesBackupStores() && { href: '/backup-stores', title: places('backupStores'), apart: true },
+        seesBackupStores() && { href: '/backup-stores/s3', title: 'S3' },
+        mayAnywhere('VM.Replicate') && { href: '/replication', title: places('replication'), apart: true },
+        isLocal && may('/sites', 'Sys.Audit') && { href: '/recovery', title: places('recovery') },
+    ].filter((link) => link !== false);
+    return <FoldingTabs label={t('jobs')} links={links} probes={PROBES} current={current} />;
 }

@@ -1,6 +1,5 @@
-// The notification targets and matchers of the cluster, and what became of the messages.
+// The notification targets and matchers of the cluster.
 import { call, request } from '../../app/api';
-import { resourcesOf } from '../../app/resources';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { parseFieldRule } from '../../core/matcher';
@@ -12,9 +11,7 @@ import { Section } from '../../forms/section';
 import { Subtabs } from '../../forms/subtabs';
 import { ChosenType, chosenType, TypeCards } from '../../forms/type-cards';
 import { Button } from '../../ui/button';
-import { Note } from '../../ui/note';
-import { Loaded, Table, type Column } from '../../ui/parts';
-import { formatTime } from '../../words/format';
+import { Loaded, type Column } from '../../ui/parts';
 import { t as forms } from '../../texts/forms';
 import { t } from '../../texts/notifications';
 import { language } from '../../words/words';
@@ -34,7 +31,6 @@ import { SettingsTabs } from './settings-tabs';
 const ENDPOINTS = '/cluster/notifications/endpoints';
 const NEEDS: [string, string] = ['/mapping/notifications', 'Mapping.Modify'];
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
-const STATE_TONES: Record<string, string> = { sent: 'ok', waiting: 'warn', dropped: 'bad' };
 
 const readTargets = () => call('GET /cluster/notifications/targets', {});
 const readRules = () => request<Row[]>('GET /cluster/notifications/matchers');
@@ -212,74 +208,10 @@ function Matchers() {
     );
 }
 
-/** A node that does not answer must not hide the others. */
-async function readDeliveries() {
-    const nodes = resourcesOf('node').map(({ node }) => node);
-    const lists = await Promise.all(
-        nodes.map((node) => call('GET /nodes/{node}/notifications', { node }).catch(() => undefined)),
-    );
-    const rows = nodes.flatMap((node, index) => (lists[index] ?? []).map((row) => ({ ...row, node })));
-    return {
-        rows: rows.sort((a, b) => (b.time ?? 0) - (a.time ?? 0)).slice(0, 200),
-        silent: nodes.filter((_, index) => !lists[index]),
-    };
-}
-
-function Deliveries() {
-    const all = useFresh(`deliveries ${resourcesOf('node').length}`, readDeliveries, 5000);
-    const stuck = [
-        ...new Set(
-            all.data?.rows.filter(({ state, error }) => state === 'waiting' && error).map(({ node }) => node),
-        ),
-    ];
-    const retry = () =>
-        stuck.forEach(
-            (node) =>
-                void runChange(
-                    `${t('retry')} · ${node}`,
-                    call('POST /nodes/{node}/notifications/retry', { node }),
-                ),
-        );
-    return (
-        <div class="page">
-            {stuck.length > 0 && (
-                <Note text={t('stuck')} cure={{ label: t('retry'), run: retry, refusal: lacks(...NEEDS) }} />
-            )}
-            <Loaded from={all}>
-                {({ rows, silent }) => (
-                    <div class="card section-list">
-                        {silent.length > 0 && <Note text={t('silent', { nodes: silent.join(', ') })} />}
-                        <Table
-                            label={t('deliveries')}
-                            rows={rows}
-                            empty={t('noDeliveries')}
-                            columns={[
-                                { title: t('time'), cell: ({ time = 0 }) => formatTime(time) },
-                                { title: t('title'), cell: ({ title }) => title },
-                                { title: t('node'), cell: ({ node }) => node, minor: true },
-                                { title: t('target'), cell: ({ target }) => target },
-                                {
-                                    title: t('state'),
-                                    cell: ({ state = '', error }) => (
-                                        <span class={STATE_TONES[state]}>
-                                            {[t.known(state), error].filter(Boolean).join(': ')}
-                                        </span>
-                                    ),
-                                },
-                            ]}
-                        />
-                    </div>
-                )}
-            </Loaded>
-        </div>
-    );
-}
-
 export default function Notifications({ params: { tab } }: PlaceProps) {
     const tabs = [
         { name: 'targets', title: t('targets'), view: Targets },
         { name: 'matchers', title: t('matchers'), view: Matchers },
-        { name: 'deliveries', title: t('deliveries'), view: Deliveries },
     ];
     return (
         <Subtabs label={t('targets')} base="/notifications" tabs={tabs} current={tab} row={SettingsTabs} />

@@ -1,7 +1,7 @@
 // The firewall of the cluster: the rules of all nodes, the objects that rules share, and the vnets.
 import { mayAnywhere } from '../../app/rights';
 import { query } from '../../app/router';
-import { SubtabLinks } from '../../forms/subtabs';
+import { FoldingTabs } from '../../forms/subtabs';
 import { Empty } from '../../ui/parts';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/firewall';
@@ -17,6 +17,13 @@ import type { PlaceProps } from '../places';
 const names = ['rules', 'groups', 'aliases', 'ipsets', 'vnets', 'options', 'explain', 'changes'] as const;
 const Changes = () => <ChangesTab kind="firewall,security-group,ipset,alias" />;
 
+const PROBES = {
+    '/firewall/groups': '/cluster/firewall/groups',
+    '/firewall/aliases': '/cluster/firewall/aliases',
+    '/firewall/ipsets': '/cluster/firewall/ipset',
+    '/firewall/vnets': '/cluster/sdn/vnets',
+};
+
 function isAllowed(name: string): boolean {
     return (
         name === 'explain' || (name === 'vnets' ? mayAnywhere('SDN.Audit', 'SDN.Allocate') : seesCluster())
@@ -29,11 +36,20 @@ export default function Firewall({ params }: PlaceProps) {
     if (!current) return <Empty title={common('notFound')} />;
     const View = { ...VIEWS, groups: Groups, vnets: Vnets, changes: Changes }[current];
     const showsVnet = current === 'vnets' && query.value.has('vnet'); // it has a row of its own
-    const links = allowed.map((name) => ({ href: CLUSTER.href(name), title: t(name) }));
+    const links = allowed.map((name) => ({
+        href: CLUSTER.href(name),
+        title: t(name),
+        folded: name === 'changes',
+    }));
     return (
         <>
             {!showsVnet && (
-                <SubtabLinks label={places('firewall')} links={links} current={CLUSTER.href(current)} />
+                <FoldingTabs
+                    probes={PROBES}
+                    label={places('firewall')}
+                    links={links}
+                    current={CLUSTER.href(current)}
+                />
             )}
             {seesCluster() && <SwitchWarning scope={CLUSTER} />}
             <View key={current} scope={CLUSTER} />

@@ -25,6 +25,7 @@ import {
 } from './ha-forms';
 import { sidOf, useRemedies } from './ha-remedies';
 import { HaStatus } from './ha-status';
+import { NodesTabs } from '../node/nodes-tabs';
 import type { PlaceProps } from '../places';
 
 const NEEDS: [string, string] = ['/', 'Sys.Console'];
@@ -175,5 +176,5 @@ export default function HighAvailability({ params }: PlaceProps) {
         { name: 'groups', title: t('groups'), view: Groups },
         { name: 'fencing', title: t('fencing'), view: Fencing },
     ];
-    return <Subtabs label={t('ha')} base="/ha" tabs={tabs} current={params.tab} />;
+    return <Subtabs label={t('ha')} base="/ha" tabs={tabs} current={params.tab} row={NodesTabs} />;
 }

@@ -2,13 +2,14 @@
 import { mayBelow } from '../../app/rights';
 import { query } from '../../app/router';
 import { useFresh } from '../../forms/data';
-import { SubtabLinks, Subtabs } from '../../forms/subtabs';
+import { FoldingTabs, Subtabs } from '../../forms/subtabs';
+import type { Probe } from '../../forms/use-unused';
 import { Loaded } from '../../ui/parts';
 import { t } from '../../texts/network';
 import { t as places } from '../../texts/places';
 import { Addresses } from './network-addresses';
 import { Controllers } from './network-controllers';
-import { SdnContext, readSdn } from './network-data';
+import { SDN, SdnContext, readSdn, useSdn } from './network-data';
 import { Fabrics } from './network-fabrics';
 import { PrefixLists, RouteMaps } from './network-filters';
 import { Overview } from './network-overview';
@@ -51,11 +52,25 @@ function isAllowed(name: string): boolean {
     return name === 'overview' || mayBelow(path, 'SDN.Audit') || mayBelow(path, 'SDN.Allocate');
 }
 
+const PROBES: Record<string, Probe> = {
+    '/network/ipams': [`${SDN}/ipams`, ({ type }) => type !== 'pve'],
+    '/network/dns': `${SDN}/dns`,
+};
+
 function TabRow({ current }: { current: string }) {
-    const links = names.filter(isAllowed).map((name) => ({ href: `/network/${name}`, title: t(name) }));
+    const { controllers, fabrics, routeRules, prefixLists } = useSdn();
+    const lists: Record<string, unknown[] | undefined> = {
+        controllers,
+        fabrics,
+        'route-maps': routeRules,
+        'prefix-lists': prefixLists,
+    };
+    const links = names
+        .filter(isAllowed)
+        .map((name) => ({ href: `/network/${name}`, title: t(name), folded: lists[name]?.length === 0 }));
     return (
         <>
-            <SubtabLinks label={places('network')} links={links} current={current} />
+            <FoldingTabs probes={PROBES} label={places('network')} links={links} current={current} />
             <PendingBar />
         </>
     );

@@ -1,6 +1,6 @@
 // The S3 endpoints of a node, and the forms for its backup stores in buckets.
 import { describeError, request } from '../../app/api';
-import { go } from '../../app/router';
+import { go, path } from '../../app/router';
 import { useLookups } from '../../app/use-api';
 import { isOn, toText, type Values } from '../../core/schema';
 import { useFreshApi, type Row } from '../../forms/data';
@@ -21,8 +21,13 @@ const OF_READERS = ['point-in-time', 'refresh-schedule'];
 const OF_WRITERS = ['gc-delay', 'gc-schedule', 'prune-schedule', 'prune-backups'];
 const OF_BUCKETS = ['backend', 'store-prefix', 'read-only', 'lock-mode', 'overwrite-in-use'];
 
-export const addressOf = (node: string, params: Record<string, string> = {}) =>
-    `/node/${node}/backup-stores?${new URLSearchParams(params)}`;
+/** These views stand both on the page of a node and under Backup. A link stays where it is shown. */
+export function addressOf(node: string, params: Record<string, string> = {}): string {
+    if (path.peek().startsWith('/node/')) return `/node/${node}/backup-stores?${new URLSearchParams(params)}`;
+    if (params.view === 'endpoints') return `/backup-stores/s3?node=${node}`;
+    return `/backup-stores?${new URLSearchParams({ node, ...params })}`;
+}
+
 export const isInBucket = (row: Row) => Boolean(row.backend);
 export const isReadOnly = (row: Row) => isOn(row['read-only']);
 

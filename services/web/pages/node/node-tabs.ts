@@ -1,6 +1,6 @@
 // The tabs of /node/NODE.
 import type { ComponentType } from 'preact';
-import { may, mayAnywhere, permissions, seesNodes } from '../../app/rights';
+import { may, mayAnywhere, seesBackupStores, seesNodes } from '../../app/rights';
 import { lazy } from '../../ui/lazy';
 import { t } from '../../texts/places';
 
@@ -14,11 +14,6 @@ export interface NodeTab {
     under?: string;
     /** Lists the tab only for users who pass this test. */
     allows?: () => boolean;
-}
-
-function seesBackupStores(): boolean {
-    const paths = Object.keys(permissions.value ?? {}).filter((path) => path.startsWith('/datastore/'));
-    return paths.length > 0 || ['Audit', 'Allocate'].some((name) => may('/datastore', `Datastore.${name}`));
 }
 
 /** The tabs that the user may see. */

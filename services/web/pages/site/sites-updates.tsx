@@ -13,11 +13,10 @@ import { t as system } from '../../texts/system';
 import { t as things } from '../../texts/things';
 import { Button } from '../../ui/button';
 import { ask } from '../../ui/dialog';
-import { Card, Empty, Loaded, Table, type Column } from '../../ui/parts';
+import { Card, Empty, Head, Loaded, Table, type Column } from '../../ui/parts';
 import { TaskTable } from '../../ui/tasks';
 import { formatTime } from '../../words/format';
 import { RestartField } from '../node/node-upgrade';
-import { NodesTabs } from '../node/nodes-tabs';
 
 type Update = Result<'GET /cluster/sites/updates'>[number];
 
@@ -113,7 +112,7 @@ function Updates() {
 export default function SiteUpdates() {
     return (
         <>
-            <NodesTabs current="/sites" />
+            <Head title={places('siteUpdates')} />
             {hasSites.value ? (
                 <Updates />
             ) : (

@@ -18,8 +18,7 @@ import { t as places } from '../../texts/places';
 import { inviteTexts, siteTexts, t } from '../../texts/sites';
 import { Button } from '../../ui/button';
 import { Note } from '../../ui/note';
-import type { Column } from '../../ui/parts';
-import { NodesTabs } from '../node/nodes-tabs';
+import { Head, type Column } from '../../ui/parts';
 import { countGuests, SiteState } from './sites-card';
 
 const productOf = (type: unknown) => (type === 'pve' ? 'Proxmox VE' : 'Atoll');
@@ -113,7 +112,7 @@ export default function Sites() {
     useEffect(noteChange, [sites.value]); // the state of a link changes without an event
     return (
         <>
-            <NodesTabs current="/sites" />
+            <Head title={places('sites')} />
             <Section
                 thing="site"
                 title={places('sites')}
