@@ -99,6 +99,11 @@ class Everyday(FormCase):
         page.inspect("new-backup-job")
         self.submit("Add")
         page.find(".notice", "Backup job all-to-safe added")
+        job = rest.get("/cluster/backup/all-to-safe")
+        self.assertEqual((job["all"], job["prune-backups"]), (1, {"keep-daily": 7, "keep-weekly": 4}))
+        page.press("Add", ".section-tools")
+        page.choose("[name=storage]", "safe")
+        self.assertEqual(page.find("[name=retention]").get_attribute("value"), "")  # it would prune for the first job too
         rest.post("/cluster/backup", storage="safe", schedule="yearly", all=1)
         page.find("td", "All guests to safe")
 

@@ -7,13 +7,13 @@ VISIBLE_INPUTS = "return [...document.querySelectorAll('form > .form-body > .for
 
 
 class DesignedForms(FormCase):
-    def test_an_abandoned_edit_is_dropped_and_a_restored_one_is_marked(self) -> None:
+    def test_a_cancelled_edit_is_dropped_and_a_restored_one_is_marked(self) -> None:
         rest, page = self.env.rest, self.page
         rest.post("/access/users", userid="draft@pve")
         self.addCleanup(rest.delete, "/access/users/draft@pve")
         page.go("/access/users?edit=draft@pve")
         page.click("[name=enable]")
-        page.press("Guests", ".tabs")
+        page.press("Cancel", "form")
         page.gone("#content form")
         page.go("/access/users?edit=draft@pve")
         page.fill("[name=comment]", "later")
@@ -28,6 +28,67 @@ class DesignedForms(FormCase):
         page.press("Discard")
         page.find("[name=enable]:checked")
         page.gone(".input-restored")
+
+    def test_a_form_that_was_left_keeps_its_input_but_no_secret(self) -> None:
+        page = self.page
+        page.go("/access/users?add=1")
+        page.fill("[name=email]", "ann@example.org")
+        page.fill("[name=password]", PASSWORD)
+        page.press("Guests", ".tabs")
+        page.gone("#content form")
+        self.assertNotIn(PASSWORD, page.run("return JSON.stringify([sessionStorage, localStorage])"))
+        page.driver.back()
+        page.find(".note", "restored")
+        self.assertEqual([page.find(f"[name={name}]").get_attribute("value") for name in ("email", "password")],
+                         ["ann@example.org", ""])
+
+    def test_a_form_checks_before_it_sends(self) -> None:
+        page = self.page
+        page.go("/firewall/aliases?add=1")
+        page.find("[name=cidr]")
+        page.run("const plain = fetch; window.sent = 0;"
+                 "window.fetch = (url, how) => (sent += how?.method === 'POST', plain(url, how))")
+        page.press("Add", "form")
+        page.find(".input-error", "Enter a name.")
+        page.inspect("form-checked")
+        page.go("/create/vm?image=alma-9")
+        page.fill("[name=address]", "192.0.2.7")
+        page.click("form [type=submit]")
+        page.find(".input-error", "Add the length of the prefix")
+        self.assertEqual(page.run("return sent"), 0)
+
+    def test_sizes_that_the_node_cannot_give_get_a_note(self) -> None:
+        page = self.page
+        self.make_vm(7409, scsi0="local:0.004")
+        for address in ("/guest/7409/hardware?add=disk", "/guest/7409/hardware?edit=scsi0", "/create/vm?image=alma-9"):
+            page.go(address)
+            page.fill("[name=disk-size]", "60000")
+            page.find(".form-inputs .note", "local has only")
+        page.fill("[name=memory]", "4000000")
+        page.find(".form-inputs .note", "of memory")
+        page.inspect("form-sizes")
+        page.fill("[name=memory]", "16")
+        page.gone(".form-inputs .note", "of memory")
+        page.go("/storage/local")
+        page.find(".card", "Promised to the disks")
+
+    def test_the_notice_of_a_failure_folds_away_and_a_success_removes_it(self) -> None:
+        rest, page = self.env.rest, self.page
+        self.make_vm(7408, name="stubborn", lock="backup")
+        page.go("/guest/7408")
+        page.press("Start", ".head")
+        page.find(".notice.failed")
+        page.wait("the folded notice", lambda: page.go("/guests") or page.go("/pools") or page.all(".foot .folded-notices"), 20)
+        page.gone(".notice")
+        page.inspect("notices-folded")
+        page.press("Notices: 1")
+        page.find(".notice.failed")
+        self.env.atoll("vm", "unlock", "7408")
+        self.addCleanup(lambda: rest.wait(rest.post(self.env.path("qemu", 7408, "status", "stop"))))
+        page.go("/guest/7408")
+        page.press("Start", ".head")
+        page.find(".notice", "done")
+        self.assertEqual(page.all(".notice.failed, .folded-notices"), [])
 
     def test_forms_begin_with_few_inputs_and_places_have_few_tabs(self) -> None:
         page = self.page
@@ -107,13 +168,14 @@ class DesignedForms(FormCase):
         page.open("/backup-jobs?add=1")
         page.choose("[name=selection]", "pool")
         page.press("Add", "form")
-        page.find(".form-problems", "Pool: enter a value")
+        page.find(".form-problems", "Pool")
+        page.find(".input-error", "Enter a value.")
         page.fill("[name=pool]", "slips" + Keys.ENTER)
         page.press("Cancel", "form")
         page.go("/guest/7403/hardware?edit=cores")
         page.fill("[name=cores]", "0.5")
         page.press("Save", "form")
-        page.find(".form-problems", "enter a whole number")
+        page.find(".input-error", "Enter a whole number.")
         page.go("/storage")
         self.act_on("local", "Delete")
         page.find("dialog", "is in use by")

@@ -29,13 +29,15 @@ export class ApiError extends Error {
     readonly codes: string[];
     /** The server's own words, for a search on the web. The message and the reasons are translated. */
     readonly english: string;
+    /** The message says no more than that the parameters are wrong. */
+    readonly blamesInput: boolean;
 
     constructor(status: number, message: string, fields: Record<string, string> = {}, codes = '') {
         const reasons = Object.entries(fields);
         const hasOwnMessage = /NOT_FOUND|ALREADY_EXISTS/.test(codes);
-        const blamesInput =
-            status === 400 && !hasOwnMessage && reasons.length > 0 && language.peek() !== 'en';
-        super(blamesInput ? t('invalidParameters') : say(message));
+        const blamesInput = status === 400 && !hasOwnMessage && reasons.length > 0;
+        super(blamesInput && language.peek() !== 'en' ? t('invalidParameters') : say(message));
+        this.blamesInput = blamesInput;
         this.status = status;
         this.fields = Object.fromEntries(reasons.map(([name, reason]) => [name, say(reason)]));
         this.english = [message, ...reasons.map((pair) => pair.join(': '))].join(' ');

@@ -92,6 +92,7 @@ export async function endRun(
     if (failures.length) {
         notify(t('failed', { label, count: failures.length, total: guests.length }), {
             failed: true,
+            subject: `${label} · ${nameGuests(failures.map(({ item }) => item))}`,
             link,
             details: failures.map(({ item, error }) => `${nameGuests([item])}: ${describeError(error)}`),
             retry: () => again(failures.map(({ item }) => item)),

@@ -111,7 +111,8 @@ async function readWarnings(link: string): Promise<string[]> {
 }
 
 /** Reports work that has ended well. A notice of warnings names them, and stays until the user closes it. */
-export function notifyDone(label: string, options: NoticeOptions, doneText?: string): void {
+export function notifyDone(label: string, given: NoticeOptions, doneText?: string): void {
+    const options = { ...given, subject: label };
     const text = options.warned ? t('taskWarned', { label }) : (doneText ?? t('taskDone', { label }));
     if (!options.warned || !options.link) notify(text, options);
     else void readWarnings(options.link).then((details) => notify(text, { details, ...options }));

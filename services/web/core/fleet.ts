@@ -36,6 +36,13 @@ export function isTaken({ status = '' }: Pick<Desktop, 'status'>): boolean {
     return !['available', 'full', 'unavailable'].includes(status);
 }
 
+/** Tells whether the owner of a guest throws it away with its data: a plain fleet, or a pool of fresh desktops. */
+export function isDisposable(owner = '', fleets: Api['GET /cluster/fleets']['out'] = []): boolean {
+    const [kind, name] = owner.split('/');
+    const isFresh = fleets.some(({ fleet, mode = 'fresh' }) => fleet === name && mode === 'fresh');
+    return kind === 'fleet' || (kind === 'desktop' && isFresh);
+}
+
 /** `kind` and `name` are the parts of a guest's `owner`. */
 export function placeOfOwner(kind: string, name: string): string {
     if (kind === 'recovery-plan') return `/recovery/${name}`;

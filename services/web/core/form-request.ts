@@ -1,5 +1,5 @@
 // Turns the content of a form into a request, into the request that undoes it, and into a command.
-import { fieldOf, type Fields, type MethodSchema, type Values } from './schema';
+import { fieldOf, type Field, type Fields, type MethodSchema, type Values } from './schema';
 import { LOCAL } from './site';
 
 /** Returns the values that are set. */
@@ -47,19 +47,29 @@ export function overtaken(request: Values, seen: Values, now: Values): string[] 
     return names.filter((name) => (seen[name] ?? '') !== (now[name] ?? ''));
 }
 
-/** Returns the inputs for numbers whose text is none. */
-export function badNumbers(fields: Fields, request: Values): string[] {
-    const forms: Record<string, RegExp> = { integer: /^\s*[-+]?\d*\s*$/, number: /^[-+\d.eE\s]*$/ };
-    return Object.keys(request).filter((name) => {
-        const field = fieldOf(fields, name);
-        return field && !field.list && forms[field.type]?.test(request[name]) === false;
-    });
+export type Slip = 'needsInteger' | 'needsNumber' | 'needsAtLeast' | 'needsAtMost' | 'needsPrefix';
+
+const NEEDS_PREFIX = /^(CIDR(v[46])?|FullRangeCIDR|pve-ipv[46]-config)$/;
+
+/** Returns what is certainly wrong with a text. The server checks the rest. */
+export function slipOf({ type, list, format = '', min, max }: Field, text: string): Slip | undefined {
+    if (list || text.trim() === '') return undefined;
+    if (type === 'string')
+        return NEEDS_PREFIX.test(format) && /^[^/]*[.:][^/]*$/.test(text) ? 'needsPrefix' : undefined;
+    if (type === 'integer' && !/^\s*[-+]?\d*\s*$/.test(text)) return 'needsInteger';
+    if (type === 'number' && !/^[-+\d.eE\s]*$/.test(text)) return 'needsNumber';
+    if (min !== undefined && Number(text) < min) return 'needsAtLeast';
+    return max !== undefined && Number(text) > max ? 'needsAtMost' : undefined;
 }
+
+const SECRET_NAME = /password|secret|token$|(^|-)key$|^(data|keyring|headers?)$/;
+const SECRET_TEXT = /:\/\/[^/\s]*@|(passw(or)?d|secret|token)[\w-]*=|PRIVATE KEY/i;
 
 /** Returns the values that a draft may store. */
 export function withoutSecrets(fields: Fields, values: Values): Values {
-    const isSecret = (name: string) => fieldOf(fields, name)?.secret || /password|secret|token$/.test(name);
-    return Object.fromEntries(Object.entries(values).filter(([name]) => !isSecret(name)));
+    const isSecret = ([name, text]: string[]) =>
+        fieldOf(fields, name)?.secret || SECRET_NAME.test(name) || SECRET_TEXT.test(text);
+    return Object.fromEntries(Object.entries(values).filter((pair) => !isSecret(pair)));
 }
 
 export function shellQuote(text: string): string {

@@ -1,4 +1,5 @@
 // Finds the risks of a cluster. Each has the address of its cure.
+import { isDisposable } from './fleet';
 import { findTrouble, holdsBackups, type Trouble } from './health';
 import { isGeneratedName, isGuest, placeOf, type Resource } from './resource';
 import { placeOfTask } from './task';
@@ -39,6 +40,7 @@ export interface ClusterFacts {
     uncovered: Api['GET /cluster/backup-info/not-backed-up']['out'];
     ceph?: Api['GET /cluster/ceph/health']['out'];
     jobs?: Api['GET /cluster/backup']['out'];
+    fleets?: Api['GET /cluster/fleets']['out'];
     options?: Api['GET /cluster/options']['out'][];
 }
 
@@ -140,10 +142,15 @@ function jobRisks({ status, runs, jobs }: ClusterFacts): Risk[] {
     return [...backups, ...replications];
 }
 
-function coverageRisk(resources: Resource[], { uncovered }: ClusterFacts): Risk | false {
+function coverageRisk(resources: Resource[], { uncovered, jobs = [], fleets }: ClusterFacts): Risk | false {
     const ids = new Set(uncovered.map(({ vmid }) => vmid));
     const guests = resources.filter(
-        (one) => isGuest(one) && !one.template && one.lock !== 'standby' && ids.has(one.vmid),
+        (one) =>
+            isGuest(one) &&
+            !one.template &&
+            one.lock !== 'standby' &&
+            ids.has(one.vmid) &&
+            !isDisposable(one.owner, fleets),
     );
     if (guests.length === 0) return false;
     const named = guests.slice(0, NAMED_MAX).map(({ name }) => name);
@@ -153,7 +160,11 @@ function coverageRisk(resources: Resource[], { uncovered }: ClusterFacts): Risk 
     };
     if (!resources.some(holdsBackups))
         return { kind: 'noBackupStorage', values, cure: '/storage?add=1&for=backup' };
-    const chosen = guests.length > PRESELECTED_MAX ? '' : `&for=${guests.map(({ vmid }) => vmid).join(',')}`;
+    // The first job takes all guests, so that it also covers the next one.
+    const chosen =
+        jobs.length === 0 || guests.length > PRESELECTED_MAX
+            ? ''
+            : `&for=${guests.map(({ vmid }) => vmid).join(',')}`;
     return { kind: 'uncovered', values, cure: `/backup-jobs/jobs?add=1${chosen}` };
 }
 

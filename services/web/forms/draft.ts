@@ -1,12 +1,17 @@
-// Keeps what was typed into a form across a reload of the tab. Leaving the form drops it. Secrets are never stored.
+// Keeps what was typed into a form until it is sent or cancelled, or the tab closes. Secrets are never stored.
 import { useEffect, useState } from 'preact/hooks';
+import { path, query } from '../app/router';
 import { withSite } from '../app/site';
 import { withoutSecrets } from '../core/form-request';
 import { toValues, type Fields, type Values } from '../core/schema';
+import type { FormSpec } from './use-form';
+
+/** These tell the forms of one place apart. */
+const PARTS_OF_ADDRESS = ['add', 'edit', 'action', 'for', 'image', 'preset'];
 
 export interface Draft {
     edits: Values;
-    /** The inputs with a value from before the reload. The form must mark them. */
+    /** The inputs with a value from an earlier visit. The form must mark them. */
     restored: string[];
     set: (name: string, value: string) => void;
     /** Removes the stored copy. */
@@ -31,12 +36,14 @@ function write(key: string, values: Values): void {
     }
 }
 
-export function useDraft(name: string, fields: Fields): Draft {
-    const key = `draft:${withSite(name)}`;
+/** A question to the server, or a form that destroys something, starts afresh on each visit. */
+export function useDraft({ method, fixed, only, destroys }: FormSpec, fields: Fields): Draft {
+    const [place] = useState(() => [path.peek(), ...PARTS_OF_ADDRESS.map((name) => query.peek().get(name))]);
+    const key = `draft:${withSite(JSON.stringify([place, method, fixed, only]))}`;
     const [edits, setEdits] = useState(() => read(key));
     const [restored, setRestored] = useState(Object.keys(edits));
     const discard = () => sessionStorage.removeItem(key);
-    useEffect(() => discard, [key]);
+    useEffect(() => (destroys || method.startsWith('GET') ? discard : undefined), [key]);
     return {
         edits,
         restored,

@@ -2,7 +2,7 @@
 import { joinParts, spreadParts } from '../core/form-layout';
 import { appliesTo, fieldOf, type Fields, type Values } from '../core/schema';
 import { partsOf, schemaOf } from './schema';
-import type { FormSpec } from './use-form';
+import type { FormSpec, FormState } from './use-form';
 
 /** A value, or a function that derives it from the content of the form. */
 export type Derived<T> = T | ((values: Values) => T);
@@ -40,4 +40,37 @@ export function contentOf(spec: FormSpec, fields: Fields, current: Values | unde
         values[name] = kept.includes(name) ? (before[name] ?? '') : '';
     for (const [name, parts] of properties) values[name] = joinParts(name, values, parts);
     return { values, absent };
+}
+
+const NEVER_SHOWN = [
+    'digest',
+    'delete',
+    'revert',
+    'defer',
+    'skiplock',
+    'background_delay',
+    'tmpfilename',
+    'append',
+];
+
+/** Returns the names of all inputs that apply, beginning with `first`. */
+export function inputNames(
+    { spec, fields, absent }: Pick<FormState, 'spec' | 'fields' | 'absent'>,
+    first: string[],
+): string[] {
+    const isShown = (name: string) => {
+        const field = fieldOf(fields, name);
+        if (!field || field.unbuilt || absent.includes(name) || spec.spread?.includes(name)) return false;
+        return (
+            (first.includes(name) || !NEVER_SHOWN.includes(name)) &&
+            !spec.hide?.includes(name) &&
+            !Object.hasOwn(spec.fixed ?? {}, name)
+        );
+    };
+    const listed = spec.only ?? Object.keys(fields);
+    const partsOf = (name: string) => Object.keys(fields).filter((key) => key.startsWith(`${name}.`));
+    const all = listed.flatMap((name) => (spec.spread?.includes(name) ? partsOf(name) : name));
+    return [...new Set([...first.filter((name) => !spec.only || all.includes(name)), ...all])].filter(
+        isShown,
+    );
 }

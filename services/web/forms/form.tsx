@@ -13,43 +13,14 @@ import { Card, Head } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { t } from '../texts/forms';
 import { Advanced } from './advanced';
-import { derive } from './form-values';
+import { derive, inputNames } from './form-values';
 import type { InputProps } from './input';
 import { Panel } from './panel';
 import { Parameter } from './parameter';
 import { helpOf, labelOf, schemaOf } from './schema';
 import { hasChanges, useForm, type FormNote, type FormSpec, type FormState } from './use-form';
 
-const NEVER_SHOWN = [
-    'digest',
-    'delete',
-    'revert',
-    'defer',
-    'skiplock',
-    'background_delay',
-    'tmpfilename',
-    'append',
-];
 const FEW_INPUTS = 6;
-
-/** Returns the names of all inputs that apply, beginning with `first`. */
-function inputNames({ spec, fields, absent }: FormState, first: string[]): string[] {
-    const isShown = (name: string) => {
-        const field = fieldOf(fields, name);
-        if (!field || field.unbuilt || absent.includes(name) || spec.spread?.includes(name)) return false;
-        return (
-            (first.includes(name) || !NEVER_SHOWN.includes(name)) &&
-            !spec.hide?.includes(name) &&
-            !Object.hasOwn(spec.fixed ?? {}, name)
-        );
-    };
-    const listed = spec.only ?? Object.keys(fields);
-    const partsOf = (name: string) => Object.keys(fields).filter((key) => key.startsWith(`${name}.`));
-    const all = listed.flatMap((name) => (spec.spread?.includes(name) ? partsOf(name) : name));
-    return [...new Set([...first.filter((name) => !spec.only || all.includes(name)), ...all])].filter(
-        isShown,
-    );
-}
 
 /** Returns the names of the inputs: those in plain sight, and those that are folded away. */
 function arrange(form: FormState): [string[], string[]] {
@@ -83,7 +54,17 @@ export function FormInput({ form, name, advanced }: { form: FormState; name: str
         node: form.params.node,
         onChange: (value) => form.set(name, value),
     };
-    return <>{spec.controls?.[name]?.(input, values) ?? <Parameter {...input} />}</>;
+    const notes = form.notes.filter(({ at }) => at === name);
+    return (
+        <>
+            {spec.controls?.[name]?.(input, values) ?? <Parameter {...input} />}
+            {notes.length > 0 && (
+                <div class="input-wide">
+                    <Notes notes={notes} />
+                </div>
+            )}
+        </>
+    );
 }
 
 function Inputs({ form, names }: { form: FormState; names: string[] }) {
@@ -152,7 +133,7 @@ function Problems({ form }: { form: FormState }) {
                     <button type="button" onClick={() => focusInput(box.current, name)}>
                         {labelIn(form, name)}
                     </button>
-                    : {reason}
+                    {!form.problem?.isOwn && `: ${reason}`}
                 </p>
             ))}
             <InEnglish text={form.problem.english} />
@@ -248,7 +229,7 @@ export function Form({ onClose, children, ...spec }: FormProps) {
                     <Inputs form={form} names={main} />
                 </div>
                 {spec.preview?.(form.values)}
-                <Notes notes={form.notes.filter(({ leads }) => !leads)} />
+                <Notes notes={form.notes.filter(({ leads, at }) => !leads && !at)} />
                 <OtherInputs form={form} names={others} />
                 <Result form={form} />
                 <details class="form-more">
@@ -291,7 +272,7 @@ export function FormPage({
             <div class="page">
                 <Problems form={form} />
                 <Restored form={form} />
-                <Notes notes={form.notes} />
+                <Notes notes={form.notes.filter(({ at }) => !at)} />
                 <div class="form-columns">
                     <div class="card form-groups">
                         {groups.map(({ title, names }) => (

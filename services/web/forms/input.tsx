@@ -26,7 +26,7 @@ export interface InputProps {
     effective?: string;
     /** Adds the name of the parameter to the label. */
     advanced?: boolean;
-    /** Marks the value as one from before a reload. */
+    /** Marks the value as one from a draft. */
     restored?: boolean;
     /** The node that bridges and volumes are suggested from. */
     node?: string;

@@ -6,10 +6,12 @@ import { Input, type InputProps } from './input';
 import { labelOf } from './schema';
 
 const CUSTOM = 'custom';
+export const PROPOSED_RETENTION = 'keep-daily=7,keep-weekly=4';
 const USUAL = [
     ['keep-all=1', 'keepAll'],
     ['keep-last=3', 'keepThree'],
     ['keep-daily=7', 'keepWeek'],
+    [PROPOSED_RETENTION, 'keepMonth'],
     ['keep-daily=7,keep-monthly=6,keep-weekly=4', 'keepHalfYear'],
 ] as const;
 

@@ -26,11 +26,11 @@ export interface SubtabLink {
 
 /** The row alone, for tabs that are places of their own. `current` is the address of one of them. */
 export function SubtabLinks(props: { label: string; links: SubtabLink[]; current: string }) {
-    const row = useTabRow(props.current);
     const [shown, more] = foldRow(
         props.links.filter(({ href }) => hasPlace(href)),
         props.current,
     );
+    const row = useTabRow(`${props.current} ${shown.length}`);
     const items = more.map(({ href, title }) => ({ href, label: title }));
     return (
         <nav class="subtabs" aria-label={props.label} ref={row}>

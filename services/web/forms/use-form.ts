@@ -4,10 +4,10 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, describeError, englishOf, failedFor, request } from '../app/api';
 import { refresh } from '../app/live';
 import { notifyDone, waitForTask } from '../app/tasks';
-import { badNumbers, changes, filled, opposite, overtaken, restoring } from '../core/form-request';
+import { changes, filled, opposite, overtaken, restoring } from '../core/form-request';
 import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
-import { ask, type Question } from '../ui/dialog';
+import { ask, Cancelled, type Question } from '../ui/dialog';
 import type { NoteProps } from '../ui/note';
 import { notifyError } from '../ui/notices';
 import { t as common } from '../texts/common';
@@ -15,6 +15,7 @@ import { t } from '../texts/forms';
 import type { Choice } from './choices';
 import { noteChange, runChange, type Row } from './data';
 import { useDraft } from './draft';
+import { findSlips } from './form-checks';
 import { contentOf, derive, inputsOf, type Derived } from './form-values';
 import type { InputProps } from './input';
 import { labelOf, schemaOf } from './schema';
@@ -24,6 +25,8 @@ export interface FormNote extends NoteProps {
     blocks?: boolean;
     /** It stands above the inputs, because the user should read it before filling them. */
     leads?: boolean;
+    /** It stands below this input. */
+    at?: string;
 }
 
 export interface FormSpec {
@@ -102,6 +105,8 @@ export interface Problem {
     message: string;
     /** The reasons by the name of the input. */
     reasons: Record<string, string>;
+    /** The form has found them itself, so each stands at an input. */
+    isOwn?: boolean;
 }
 
 export interface FormState {
@@ -113,7 +118,7 @@ export interface FormState {
     /** The inputs that do not apply. */
     absent: string[];
     notes: FormNote[];
-    /** The inputs with a value from before a reload. */
+    /** The inputs with a value from a draft. */
     restored: string[];
     problem?: Problem;
     /** Counts the failed attempts, so that each one can move the focus. */
@@ -165,21 +170,7 @@ export function hasChanges(spec: FormSpec, params: Values): boolean {
     return Object.keys(params).some((name) => name !== 'digest' && !Object.hasOwn(spec.fixed ?? {}, name));
 }
 
-/** Refuses the usual slips in plain words. The server's words for them are fixed by its clients. */
-function checkInputs(spec: FormSpec, params: Values, values: Values): void {
-    const { fields } = schemaOf(spec.method);
-    const missing = spec.needed?.(values).filter((name) => !values[name]) ?? [];
-    const numberText = (name: string) =>
-        t(fieldOf(fields, name)?.type === 'integer' ? 'needsInteger' : 'needsNumber');
-    const reasons = [
-        ...missing.map((name) => [name, t('valueMissing')]),
-        ...badNumbers(fields, params).map((name) => [name, numberText(name)]),
-    ];
-    if (reasons.length > 0) throw new ApiError(400, t('checkInputs'), Object.fromEntries(reasons));
-}
-
 async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<unknown> {
-    checkInputs(spec, params, values);
     const next = spec.followUp?.(values);
     if (!next) return send(spec, params, values);
     if (hasChanges(spec, params)) await waitForTask(await send(spec, params, values));
@@ -216,8 +207,13 @@ function problemOf(spec: FormSpec, error: unknown): Problem {
     const firstPart = (name: string) => spec.first?.find((input) => input.startsWith(`${name}.`));
     const inputOf = (name: string) => spec.errorsAt?.[name] ?? firstPart(name) ?? name;
     const reasons = found.map(([name, reason]) => [inputOf(name), reason.trim()]);
-    const message = all.length > 0 ? (error as ApiError).message : describeError(error);
-    return { message, reasons: Object.fromEntries(reasons) };
+    const own =
+        (error as ApiError).blamesInput && found.length > 0 ? t('checkInputs') : (error as ApiError).message;
+    return {
+        message: all.length > 0 ? own : describeError(error),
+        reasons: Object.fromEntries(reasons),
+        english: englishOf(error),
+    };
 }
 
 /** After somebody else's change, the next attempt gets the new digest, unless it would overwrite that change. */
@@ -237,15 +233,31 @@ function useShown(): { current: boolean } {
     return shown;
 }
 
+function useProblem() {
+    const [problem, setProblem] = useState<Problem>();
+    const [failures, setFailures] = useState(0);
+    const fail = (found: Problem) => {
+        setProblem(found);
+        setFailures((count) => count + 1);
+    };
+    /** Drops the reason of one input, or the whole problem. */
+    const forget = (name?: string) => {
+        if (name === undefined) return setProblem(undefined);
+        if (problem?.reasons[name] === undefined) return;
+        const { [name]: _, ...reasons } = problem.reasons;
+        setProblem(Object.keys(reasons).length > 0 ? { ...problem, reasons } : undefined);
+    };
+    return { problem, failures, fail, forget };
+}
+
 export function useForm(spec: FormSpec): FormState {
     const fields = inputsOf(spec);
-    const draft = useDraft(JSON.stringify([spec.method, spec.fixed, spec.only]), fields);
+    const draft = useDraft(spec, fields);
     const shown = useShown();
     const [seen] = useState(spec.current); // an edit refers to the state that the user saw
     const [digest, setDigest] = useState<string>(); // of a later state, which an undo must not take back
     const current = seen && digest ? { ...seen, digest } : seen;
-    const [problem, setProblem] = useState<Problem>();
-    const [failures, setFailures] = useState(0);
+    const { problem, failures, fail, forget } = useProblem();
     const [busy, setBusy] = useState(false);
     const [log, setLog] = useState<string>();
     const [answer, setAnswer] = useState<{ data: unknown }>();
@@ -270,8 +282,12 @@ export function useForm(spec: FormSpec): FormState {
     };
     const submit = async () => {
         if (busy || notes.some((note) => note.blocks)) return;
-        if (current && spec.reread && !hasChanges(spec, params) && !spec.followUp?.(values))
+        if (current && spec.reread && !hasChanges(spec, params) && !spec.followUp?.(values)) {
+            draft.discard();
             return spec.onDone?.(null, params);
+        }
+        const reasons = findSlips(content);
+        if (Object.keys(reasons).length > 0) return fail({ message: t('checkInputs'), reasons, isOwn: true });
         const question = spec.question?.(params);
         const agreed = question && (await ask(question));
         if (agreed === null) return;
@@ -280,26 +296,20 @@ export function useForm(spec: FormSpec): FormState {
         setAnswer(undefined);
         try {
             await finish(await sendAll(spec, { ...params, ...chosen }, values));
-            setProblem(undefined);
+            forget();
         } catch (error) {
+            if (error instanceof Cancelled) return setBusy(false);
             if (!shown.current) notifyError(error, spec.title);
             const conflict = await conflictOf(spec, seen, params, error);
             if (conflict?.digest) setDigest(conflict.digest);
-            setProblem(
-                conflict
-                    ? { message: conflict.message, reasons: {} }
-                    : { ...problemOf(spec, error), english: englishOf(error) },
-            );
-            setFailures((count) => count + 1);
+            fail(conflict ? { message: conflict.message, reasons: {} } : problemOf(spec, error));
         }
         setBusy(false);
         noteChange(); // a refused request may have left a pending change
     };
     const set = (name: string, value: string) => {
         draft.set(name, value);
-        if (problem?.reasons[name] === undefined) return;
-        const { [name]: _, ...reasons } = problem.reasons;
-        setProblem(Object.keys(reasons).length > 0 ? { ...problem, reasons } : undefined);
+        forget(name);
     };
     const choices = derive(spec.choices, values) ?? {};
     const notes = (spec.notes?.(values, set) ?? []).filter((note): note is FormNote => Boolean(note));

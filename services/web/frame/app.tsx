@@ -51,7 +51,7 @@ export function App() {
                     <Main />
                     {isFull && hasWork.value && <Work />}
                     {isFull && (phone.value ? <BottomBar /> : <Foot />)}
-                    <NoticeHost />
+                    <NoticeHost hasStatusBar={isFull && !phone.value} />
                     <MenuHost />
                     <DialogHost />
                 </div>

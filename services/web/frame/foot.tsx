@@ -4,6 +4,7 @@ import { path } from '../app/router';
 import { stored } from '../app/settings';
 import { allTasks, unseenFailures } from '../app/tasks';
 import { Icon, type IconName } from '../ui/icon';
+import { FoldedNotices } from '../ui/notices';
 import { TaskLink, TaskResult, TaskTable } from '../ui/tasks';
 import { t as common } from '../texts/common';
 import { t } from '../texts/frame';
@@ -45,6 +46,7 @@ export function Foot() {
                         {t('failedTasks', { count: failures.length })}
                     </a>
                 )}
+                <FoldedNotices />
                 <a href="/tasks">{t('allTasks')}</a>
                 <span class={`connection ${tone}`}>{t(connection.value)}</span>
             </div>

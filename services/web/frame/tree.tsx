@@ -146,6 +146,11 @@ interface LineProps {
     link: { tabIndex: number; onFocus: () => void; ref?: (link: HTMLElement | null) => void };
 }
 
+/** A node counts its guests, and a fleet its members without their templates. */
+function countMembers({ members, isFleet }: Branch, isNode: boolean): number {
+    return members.filter((one) => (isFleet ? !one.template : !isNode || isGuest(one))).length;
+}
+
 function GroupLine({ group, style, link }: LineProps) {
     const { label, title, address: place } = describeGroup(group);
     const address = addressAt(group.site, place);
@@ -154,7 +159,7 @@ function GroupLine({ group, style, link }: LineProps) {
     const prefix = group.site === currentSite ? '' : `${group.site}:`;
     const node =
         view.value === 'node' && !group.isSite ? findResource(`${prefix}node/${group.name}`) : undefined;
-    const count = site?.guests ?? (node ? group.members.filter(isGuest) : group.members).length;
+    const count = site?.guests ?? countMembers(group, Boolean(node));
     const toggle = () => setOpen(group, !isOpen(group));
     return (
         <div role="listitem" class={classOf(group)} style={style}>

@@ -1,5 +1,5 @@
 // Tests of the pure code behind forms and the page of a guest.
-import { changes, commandText, opposite, withoutSecrets } from '../core/form-request';
+import { changes, commandText, opposite, slipOf, withoutSecrets } from '../core/form-request';
 import { groupOf, newDisk, ownDisks, pendingValues, sizeBytes } from '../core/guest/guest-config';
 import { differingParts, formatProperty, parseProperty } from '../core/property';
 import { fieldOf, freeSlot, type Fields } from '../core/schema';
@@ -56,6 +56,13 @@ test('an undo restores and deletes, but cannot restore a secret', () => {
 
 test('drafts and commands contain no secrets', () => {
     equal(withoutSecrets(plain, { name: 'a', key: 'b', 'my-password': 'c' }), { name: 'a' });
+    equal(
+        withoutSecrets(
+            {},
+            { url: 'https://ann:x@host/a', options: 'ip=a,passwd=b', data: 'KEY=1', comment: 'ann@host' },
+        ),
+        { comment: 'ann@host' },
+    );
     const method = { command: 'vm set', summary: '', task: false, fields: plain };
     const text = commandText(method, { name: "it's $x", key: 'hidden', net0: '@file', digest: 'd' });
     equal(text.split(' \\\n  '), ['atoll vm set', `--name 'it'\\''s $x'`, '--key -', '--net0=@file']);
@@ -103,4 +110,24 @@ test('a change of a property string shows only the parts that differ', () => {
     ]);
     equal(differingParts('a,b=1', 'c,d=1'), ['a,b=1', 'c,d=1']);
     equal(differingParts(undefined, 'a,b=1'), [undefined, 'a,b=1']);
+});
+
+test('only a certain slip keeps a form from sending', () => {
+    const address = (text: string) => slipOf({ type: 'string', format: 'pve-ipv4-config' }, text) ?? '';
+    equal(['10.0.0.5', 'fd00::5', '10.0.0.5/8', 'dhcp', ''].map(address), [
+        'needsPrefix',
+        'needsPrefix',
+        '',
+        '',
+        '',
+    ]);
+    const vlan = (text: string) => slipOf({ type: 'integer', min: 1, max: 4094 }, text) ?? '';
+    equal(['0', '1', '4094', '4095', '1.5', ''].map(vlan), [
+        'needsAtLeast',
+        '',
+        '',
+        'needsAtMost',
+        'needsInteger',
+        '',
+    ]);
 });

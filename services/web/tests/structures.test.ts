@@ -156,8 +156,16 @@ test('failed jobs come before guests without a job, and a template needs none', 
     equal(risks({ uncovered, runs, status: [{ backup: 'b failed, replication 100-0 failed' }] }), [
         'backupFailed /task/U',
         'replicationFailed /replication?action=log&for=100-0',
-        'uncovered /backup-jobs/jobs?add=1&for=100',
+        'uncovered /backup-jobs/jobs?add=1',
     ]);
+    equal(risks({ uncovered, jobs: [{ id: 'first' }] }), ['uncovered /backup-jobs/jobs?add=1&for=100']);
+    const fleets = [{ fleet: 'lab' }, { fleet: 'own', mode: 'personal' as const }];
+    const isNamed = (owner: string) =>
+        risks(
+            { uncovered, fleets },
+            RESOURCES.map((one) => ({ ...one, owner })),
+        ).length;
+    equal(['fleet/web', 'desktop/lab', 'desktop/own', 'desktop/unknown'].map(isNamed), [0, 0, 1, 1]);
     equal(risks({ uncovered }, RESOURCES.slice(0, 4)), ['noBackupStorage /storage?add=1&for=backup']);
 });
 

@@ -45,6 +45,9 @@ export function ask(question: Question): Promise<FormData | null> {
     return new Promise((answer) => (pending.value = { question, answer }));
 }
 
+/** The send() of a form throws this if the user cancels its question. The form then stays as it is. */
+export class Cancelled extends Error {}
+
 export async function confirm(question: Question): Promise<boolean> {
     return (await ask(question)) !== null;
 }

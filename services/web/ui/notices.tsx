@@ -1,10 +1,14 @@
-// Short notices in the corner. An error stays until the user closes it.
+// Short notices in the corner. An error stays until the user closes it, but it soon folds into the status bar.
 import { signal } from '@preact/signals';
 import { describeError, englishOf } from '../app/api';
+import { path } from '../app/router';
 import { t } from '../texts/common';
 import { Icon } from './icon';
 
 const SHOWN_MS = 8000;
+const FOLD_MS = 30_000;
+/** A younger notice may tell why the place has changed. */
+const YOUNG_MS = 3000;
 const MAX_NOTICES = 4;
 
 export interface NoticeOptions {
@@ -20,11 +24,15 @@ export interface NoticeOptions {
     details?: string[];
     /** The server's words for a translated error. */
     english?: string;
+    /** The action. A later notice about it replaces one of a failure. */
+    subject?: string;
 }
 
 interface Notice extends NoticeOptions {
     id: number;
     text: string;
+    atMs: number;
+    isFolded?: boolean;
 }
 
 const notices = signal<Notice[]>([]);
@@ -34,11 +42,24 @@ function dismiss(id: number): void {
     notices.value = notices.peek().filter((notice) => notice.id !== id);
 }
 
+function fold(isOld: (notice: Notice) => boolean): void {
+    const stays = (notice: Notice) => notice.failed || notice.warned;
+    notices.value = notices
+        .peek()
+        .map((notice) => (stays(notice) && isOld(notice) ? { ...notice, isFolded: true } : notice));
+}
+
+path.subscribe(() => fold(({ atMs }) => Date.now() - atMs > YOUNG_MS));
+
 /** Returns the function that removes the notice. */
 export function notify(text: string, options: NoticeOptions = {}): () => void {
     const id = ++lastId;
-    notices.value = [...notices.peek(), { id, text, ...options }].slice(-MAX_NOTICES);
-    if (!options.failed && !options.warned) setTimeout(() => dismiss(id), SHOWN_MS);
+    const others = notices
+        .peek()
+        .filter(({ failed, subject }) => !(failed && subject && subject === options.subject));
+    notices.value = [...others, { id, text, atMs: Date.now(), ...options }].slice(-MAX_NOTICES);
+    if (options.failed || options.warned) setTimeout(() => fold((notice) => notice.id === id), FOLD_MS);
+    else setTimeout(() => dismiss(id), SHOWN_MS);
     return () => dismiss(id);
 }
 
@@ -46,6 +67,7 @@ export function notifyError(error: unknown, label?: string, link?: string): void
     notify(label ? `${label}: ${describeError(error)}` : describeError(error), {
         failed: true,
         link,
+        subject: label,
         english: englishOf(error),
     });
 }
@@ -103,12 +125,25 @@ function NoticeBox({ notice }: { notice: Notice }) {
     );
 }
 
-export function NoticeHost() {
+/** Shows the folded notices again. */
+export function FoldedNotices() {
+    const count = notices.value.filter(({ isFolded }) => isFolded).length;
+    const unfold = () => (notices.value = notices.value.map((notice) => ({ ...notice, isFolded: false })));
+    if (count === 0) return null;
+    return (
+        <button class="btn folded-notices" onClick={unfold}>
+            <Icon name="warning" tone="bad" />
+            {t('foldedNotices', { count })}
+        </button>
+    );
+}
+
+/** Without a status bar, the folded notices stay in the corner. */
+export function NoticeHost({ hasStatusBar }: { hasStatusBar?: boolean }) {
     return (
         <div class="notices" role="status" aria-atomic="false">
-            {notices.value.map((notice) => (
-                <NoticeBox key={notice.id} notice={notice} />
-            ))}
+            {!hasStatusBar && <FoldedNotices />}
+            {notices.value.map((notice) => !notice.isFolded && <NoticeBox key={notice.id} notice={notice} />)}
         </div>
     );
 }

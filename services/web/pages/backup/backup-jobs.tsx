@@ -4,10 +4,11 @@ import { findGuest, poolTitle } from '../../app/resources';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { useCall } from '../../app/use-api';
+import { isDisposable } from '../../core/fleet';
 import { isGeneratedName } from '../../core/resource';
 import { isOn, toText } from '../../core/schema';
 import { placeOfTask } from '../../core/task';
-import { useFresh, type Row } from '../../forms/data';
+import { useFresh, useFreshApi, type Row } from '../../forms/data';
 import { labelOf } from '../../forms/schema';
 import { Section } from '../../forms/section';
 import { Subtabs } from '../../forms/subtabs';
@@ -99,7 +100,11 @@ function Volumes({ id }: { id: string }) {
 
 function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
     const api = APIS[kind];
-    const taken = useJobs().map(({ id }) => toText(id));
+    const existing = {
+        names: useJobs().map(({ id }) => toText(id)),
+        jobs: useFreshApi<Row[]>(`GET ${APIS.jobs}`).data,
+        storages: useFreshApi<Row[]>('GET /storage').data,
+    };
     const runs = useRuns().data ?? [];
     const form = jobForm(kind);
     const lastRun = (job: Row) => {
@@ -133,7 +138,7 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
             ]}
             needs={['/', 'Sys.Modify']}
             empty={t(kind === 'jobs' ? 'noJobs' : 'noTests')}
-            add={{ ...form, initial: proposedJob(kind, query.value.get('for') ?? '', taken) }}
+            add={{ ...form, initial: proposedJob(kind, query.value.get('for') ?? '', existing) }}
             edit={({ id }) => ({
                 ...form,
                 reread: async () => toFormValues(await request<Row>(`GET ${api}/{id}`, { id: toText(id) })),
@@ -172,6 +177,14 @@ function Runs() {
     );
 }
 
+async function readUncovered(): Promise<Row[]> {
+    const [rows, fleets] = await Promise.all([
+        call('GET /cluster/backup-info/not-backed-up', {}),
+        call('GET /cluster/fleets', {}).catch(() => []),
+    ]);
+    return rows.filter(({ vmid = 0 }) => !isDisposable(findGuest(vmid)?.owner, fleets));
+}
+
 function Uncovered() {
     return (
         <Section
@@ -179,6 +192,7 @@ function Uncovered() {
             title={t('uncovered')}
             api="/cluster/backup-info/not-backed-up"
             id="vmid"
+            read={readUncovered}
             columns={[
                 'vmid',
                 'name',

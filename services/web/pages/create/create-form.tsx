@@ -28,6 +28,7 @@ import { FormPage, type FormGroup } from '../../forms/form';
 import { Input, type InputProps } from '../../forms/input';
 import { openPanel } from '../../forms/panel';
 import { labelOf, schemaOf } from '../../forms/schema';
+import { coresNote, memoryNote, spaceNote } from '../../forms/size-notes';
 import type { FormNote, FormSpec, FormState } from '../../forms/use-form';
 import type { Api } from '../../gen/api';
 import { Note } from '../../ui/note';
@@ -46,6 +47,7 @@ import {
     type Previews,
 } from './create-preset';
 import { findRefusedSource, refusalNote } from '../storage/download-allow';
+import { memoryBytes } from '../guest/guest-describe';
 import { followLaunch } from '../guest/guest-launch';
 
 const PASSWORD_LENGTH = 16;
@@ -268,6 +270,20 @@ function unprivilegedBox(input: InputProps) {
     );
 }
 
+function sizeNotes({ kind, stock: { node } }: Facts, values: Values): (FormNote | false)[] {
+    const disks = [{ storage: values.storage, size: values['disk-size'] }, ...readRows(values.disks)];
+    const gibOn = (name: string) =>
+        disks.reduce((sum, { storage, size }) => sum + (storage === name ? Number(size) : 0), 0);
+    const memory = memoryBytes(values.memory);
+    return [
+        coresNote(node, Number(values.cores) * Number(values.sockets || 1)),
+        memoryNote(node, memory, kind === 'vm' && starts(values) ? memory : 0),
+        ...[...new Set(disks.map(({ storage }) => storage))].map((storage) =>
+            spaceNote(node, storage, gibOn(storage), storage === values.storage ? 'storage' : 'disks'),
+        ),
+    ];
+}
+
 function notesOf(facts: Facts, values: Values, set: FormState['set']): (FormNote | false)[] {
     const upload = (label: string, content: string) => ({
         label,
@@ -294,6 +310,7 @@ function notesOf(facts: Facts, values: Values, set: FormState['set']): (FormNote
                 cure: upload(t('uploadIso'), 'iso'),
             },
         isOutsideNetwork(values.gateway ?? '', values.address ?? '') && { text: t('foreignGateway') },
+        ...sizeNotes(facts, values),
         isWindows(values) && driverNote(facts, values),
         isPrivileged ? privilegedNote(set) : !about.startsWith('preset ') && { tone: 'info', text: about },
     ];

@@ -5,7 +5,7 @@ import type { Row } from '../../forms/data';
 import { labelOf } from '../../forms/schema';
 import { Section } from '../../forms/section';
 import { t } from '../../texts/gallery';
-import { confirm } from '../../ui/dialog';
+import { Cancelled, confirm } from '../../ui/dialog';
 import { onlineNodes } from './create';
 import { allowAddress, findRefused } from '../storage/download-allow';
 import { SettingsTabs } from '../cluster/settings-tabs';
@@ -34,7 +34,7 @@ async function saveSource(method: string, params: Values): Promise<unknown> {
             harmless: true,
         }))
     )
-        throw new Error(text);
+        throw new Cancelled();
     await allowAddress(address);
     return request(method, params);
 }

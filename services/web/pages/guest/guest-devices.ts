@@ -12,6 +12,7 @@ import type { Guest } from '../../core/resource';
 import { fieldOf, freeSlot, stemOf, type Fields, type Values } from '../../core/schema';
 import { storageChoices, storageNames, volumeChoice } from '../../forms/choices';
 import { labelOf } from '../../forms/schema';
+import { spaceNote } from '../../forms/size-notes';
 import type { FormSpec } from '../../forms/use-form';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/guest';
@@ -104,7 +105,11 @@ function onStorage(guest: Guest, only: string[], toRequest: (values: Values) => 
         labels: { backup: hardware('inBackups') },
         help: { 'disk-storage': '', 'import-from': '' },
         effective: { 'import-from': hardware('blankDisk') },
-        notes: () => [!storage && { text: hardware('noStorage'), cure, blocks: true }],
+        notes: (values) => [
+            !storage && { text: hardware('noStorage'), cure, blocks: true },
+            only.includes('disk-size') &&
+                spaceNote(guest.node, values['disk-storage'], Number(values['disk-size']), 'disk-size'),
+        ],
         toRequest,
     };
 }

@@ -7,8 +7,8 @@ import type { Guest } from '../../core/resource';
 import { fieldOf, isOn, stemOf, type Values } from '../../core/schema';
 import { describeMachine } from '../../forms/device-choices';
 import { Input, type InputProps } from '../../forms/input';
+import { coresNote, memoryNote, spaceNote } from '../../forms/size-notes';
 import type { FormSpec } from '../../forms/use-form';
-import { formatBytes } from '../../words/format';
 import { t } from '../../texts/hardware';
 import { bootForm } from './guest-boot-order';
 import { addressOf, fieldsOf, methodOf } from './guest-config';
@@ -58,8 +58,8 @@ function processorForm(guest: Guest): Design {
             set('cores', String(max));
             if (Number(sockets) > 1) set('sockets', '1');
         };
-        const text = t('tooManyCores', { count, max, node: guest.node });
-        return [max > 0 && count > max && { text, cure: { label: t('useCores', { count: max }), run } }];
+        const note = coresNote(guest.node, count);
+        return [note && { ...note, cure: { label: t('useCores', { count: max }), run } }];
     };
     if (guest.type === 'lxc') return { only: PROCESSOR, effective: { cores: t('allCores') }, notes };
     return {
@@ -73,12 +73,10 @@ function processorForm(guest: Guest): Design {
 }
 
 function memoryForm(guest: Guest): Design {
-    const max = nodeOf(guest)?.maxmem ?? 0;
-    const text = t('tooMuchMemory', { node: guest.node, size: formatBytes(max) });
     return {
         only: MEMORY,
         help: { memory: '', balloon: t('balloonHelp'), shares: t('sharesHelp') },
-        notes: ({ memory }) => [max > 0 && memoryBytes(memory) > max && { text }],
+        notes: ({ memory }) => [memoryNote(guest.node, memoryBytes(memory))],
     };
 }
 
@@ -87,6 +85,7 @@ function sizeInput(guest: Guest, name: string, config: Values): Design {
     const bytes = sizeBytes(ownDisks({ [name]: config[name] })[0]?.size ?? '');
     if (!bytes || /^(efidisk|tpmstate)/.test(name)) return {};
     const size = String(Number((bytes / 2 ** 30).toPrecision(6)));
+    const storage = /([^,=:]+):/.exec(config[name])?.[1] ?? '';
     const growth = (values: Values) => Number(values['disk-size'] || NaN) - Number(size);
     return {
         extra: { 'disk-size': { type: 'number' } },
@@ -97,7 +96,10 @@ function sizeInput(guest: Guest, name: string, config: Values): Design {
             const cure = { label: t('keepSize'), run: () => set('disk-size', size) };
             const text = growth(values) < 0 ? t('cannotShrink', { size }) : t('badSize');
             if (!(growth(values) >= 0)) return [{ text, cure, blocks: true }];
-            return [growth(values) > 0 && guest.type === 'qemu' && { text: t('growInside'), tone: 'info' }];
+            return [
+                spaceNote(guest.node, storage, growth(values), 'disk-size'),
+                growth(values) > 0 && guest.type === 'qemu' && { text: t('growInside'), tone: 'info' },
+            ];
         },
         followUp: (values) => {
             const params = { ...addressOf(guest), disk: name, size: `${Number(values['disk-size'])}G` };

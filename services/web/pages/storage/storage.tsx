@@ -25,6 +25,19 @@ import type { PlaceProps } from '../places';
 import { ImportedNote } from '../import/pve-links';
 import { StorageContent } from './storage-content';
 
+/** The sum of the guests' disks. On a thin storage, it may exceed the size. */
+function Promised({ storage: { node, name, maxdisk } }: { storage: Resource }) {
+    const { data } = useFreshApi<Row[]>('GET /nodes/{node}/storage/{storage}/content', {
+        node,
+        storage: name,
+    });
+    if (!data) return null;
+    const disks = data.filter(({ content }) => content === 'images' || content === 'rootdir');
+    const bytes = disks.reduce((sum, { size }) => sum + Number(size ?? 0), 0);
+    const text = t('promised', { node, size: formatBytes(bytes), total: formatBytes(maxdisk) });
+    return <p class={bytes > maxdisk ? 'warn' : 'muted'}>{text}</p>;
+}
+
 function Summary({ storage, copies }: { storage: Resource; copies: Resource[] }) {
     const usage = (copy: Resource) => (
         <Meter
@@ -46,6 +59,8 @@ function Summary({ storage, copies }: { storage: Resource; copies: Resource[] })
     const content = splitList(storage.content ?? '').map(forms.known);
     const where = { node: storage.node, storage: storage.name };
     const { data: status } = useCall('GET /nodes/{node}/storage/{storage}/status', where, 10000);
+    const seesAllDisks =
+        /images|rootdir/.test(storage.content ?? '') && may(`/storage/${storage.name}`, 'Datastore.Allocate');
     const can = (flag: unknown) => (status?.active ? common(flag ? 'yes' : 'no') : '');
     return (
         <div class="page">
@@ -55,6 +70,7 @@ function Summary({ storage, copies }: { storage: Resource; copies: Resource[] })
             <div class="cards">
                 <Card title={t('usage')}>
                     <Table label={t('usage')} columns={columns} rows={copies} />
+                    {seesAllDisks && <Promised storage={storage} />}
                 </Card>
                 <Card title={t('configuration')} action={edit}>
                     <Facts

@@ -1,0 +1,45 @@
+// Finds the usual slips before a form sends, and says them in plain words. The server's words are fixed by its clients.
+import { slipOf } from '../core/form-request';
+import { brokenRule } from '../core/name-rules';
+import { fieldOf, type Values } from '../core/schema';
+import { t } from '../texts/forms';
+import { t as rules } from '../texts/name-rules';
+import { derive, inputNames } from './form-values';
+import { labelOf } from './schema';
+import type { FormState } from './use-form';
+
+type Content = Pick<FormState, 'spec' | 'fields' | 'absent' | 'values' | 'choices' | 'params'>;
+
+function isMissing({ spec, fields, values, params }: Content, name: string): boolean {
+    if (values[name] || params[name]) return false;
+    if (spec.needed?.(values).includes(name)) return true;
+    const { required, type } = fieldOf(fields, name)!;
+    // An edit need not repeat what it cannot read, and a part is required only within its property string.
+    const isExempt = name.includes('.') || (spec.current && !spec.current[name] && !spec.extra?.[name]);
+    return Boolean(required) && type !== 'boolean' && !isExempt && !derive(spec.effective, values)?.[name];
+}
+
+function askFor({ spec, fields, choices }: Content, name: string): string {
+    if (choices[name] || fieldOf(fields, name)!.values) return t('choiceMissing');
+    return t((spec.labels?.[name] ?? labelOf(name)) === labelOf('name') ? 'nameMissing' : 'valueMissing');
+}
+
+function reasonOf(form: Content, name: string): string | undefined {
+    if (isMissing(form, name)) return askFor(form, name);
+    const field = fieldOf(form.fields, name)!;
+    const text = form.values[name] ?? '';
+    // toRequest() may give a parameter another value than its input has.
+    const isSent = form.params[name] === text || name.includes('.') || form.spec.extra?.[name];
+    if (!isSent || text === form.spec.current?.[name]) return undefined;
+    const rule = brokenRule(field.format, text);
+    const slip = slipOf(field, text);
+    return rule ? rules(rule) : slip && t(slip, { min: field.min ?? '', max: field.max ?? '' });
+}
+
+/** Returns the reasons by the name of the input. */
+export function findSlips(form: Content): Values {
+    const names = inputNames(form, form.spec.first ?? []);
+    return Object.fromEntries(
+        names.map((name) => [name, reasonOf(form, name)]).filter(([, reason]) => reason),
+    );
+}

@@ -1,0 +1,36 @@
+// Notes on sizes that a node cannot give. None blocks its form: disks may be thin, and a guest may start later or elsewhere.
+import { store } from '../app/resources';
+import { t } from '../texts/forms';
+import { formatBytes } from '../words/format';
+import type { FormNote } from './use-form';
+
+const GIB = 2 ** 30;
+
+export function spaceNote(node: string, storage: string, gib: number, at: string): FormNote | false {
+    const { disk = 0, maxdisk = 0, full } = store.peek(`storage/${node}/${storage}`) ?? {};
+    const free = full ? 0 : maxdisk - disk;
+    if (!(maxdisk > 0 && gib * GIB > free)) return false;
+    return {
+        at,
+        text: t('tooLittleSpace', { storage, free: formatBytes(free), size: formatBytes(gib * GIB) }),
+    };
+}
+
+/** `newBytes` is the part that the guest would take from the node's free memory at once. */
+export function memoryNote(node: string, bytes: number, newBytes = 0): FormNote | false {
+    const { mem = 0, maxmem = 0 } = store.peek(`node/${node}`) ?? {};
+    if (maxmem === 0) return false;
+    if (bytes > maxmem)
+        return { at: 'memory', text: t('tooMuchMemory', { node, size: formatBytes(maxmem) }) };
+    return (
+        newBytes > maxmem - mem && {
+            at: 'memory',
+            text: t('tooLittleMemory', { node, size: formatBytes(maxmem - mem) }),
+        }
+    );
+}
+
+export function coresNote(node: string, count: number): FormNote | false {
+    const max = store.peek(`node/${node}`)?.maxcpu ?? 0;
+    return max > 0 && count > max && { at: 'cores', text: t('tooManyCores', { count, max, node }) };
+}
