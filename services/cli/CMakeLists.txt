@@ -3,7 +3,7 @@ pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 atl_core(cli_core core/ceph.c core/commands.c core/args.c core/complete.c core/forms.c core/help.c core/man.c core/confirm.c core/table.c
   core/text.c core/units.c core/aliases.c core/hints.c core/answer.c core/children.c core/data.c
   core/former.c core/link.c core/machine.c core/owner.c core/report.c core/box.c core/columns.c
-  core/outcome.c
+  core/outcome.c core/positionals.c core/everyday.c core/guests.c core/suggest.c core/view.c core/task_words.c core/screen.c
   LIBS atl_identity atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -11,7 +11,7 @@ add_executable(atoll main.c backup.c doctor.c
   ceph.c certificate.c channel.c console.c download.c events.c exec.c
   import.c input.c journal.c live.c local.c nodes.c pages.c remote.c run.c
   keygen.c steps.c store.c upload.c container.c copy.c import_machine.c launch.c root.c vm.c
-  bin.c preview.c proof.c pve.c recovery.c site.c volume.c links.c)
+  bin.c guests.c preview.c proof.c pve.c recovery.c site.c volume.c links.c)
 target_link_libraries(atoll PRIVATE cli_core atl_websocket atl_import atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
 target_compile_definitions(atoll PRIVATE ATL_VERSION="${PROJECT_VERSION}")
 target_include_directories(atoll PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -31,6 +31,7 @@ endforeach()
 
 atl_unit_test(test_cli tests/test_cli.c LIBS cli_core atl_proto)
 atl_unit_test(test_cli_aliases tests/test_cli_aliases.c LIBS cli_core atl_proto)
+atl_unit_test(test_cli_everyday tests/test_cli_everyday.c LIBS cli_core atl_proto)
 atl_unit_test(test_cli_text tests/test_cli_text.c LIBS cli_core atl_proto)
 atl_fuzzer(fuzz_cli_text tests/fuzz_cli_text.c LIBS cli_core atl_pure)
 atl_fuzzer(fuzz_cli_owner tests/fuzz_cli_owner.c LIBS cli_core atl_pure)

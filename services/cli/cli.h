@@ -163,6 +163,14 @@ ATL_MUST_CHECK enum atl_code cli_call_all_nodes(const struct cli_args *args,
                                                 const struct cli_transport *transport,
                                                 struct atl_buf *ret_json, struct atl_error *err);
 
+/* guests.c. Replaces the names of guests by their ids, and chooses the command for the guest's kind. */
+ATL_MUST_CHECK enum atl_code cli_names_resolve(struct cli_args *args, const struct cli_transport *transport,
+                                               struct atl_arena *arena, struct atl_error *err);
+/* Runs a command for each of its guests, and reports each result. Returns the exit code of the first failure.
+ */
+int cli_batch_run(struct cli_args *args, const struct cli_commands *commands,
+                  const struct cli_transport *transport, struct atl_arena *arena);
+
 /* bin.c. If the task has put a guest into the bin, shows the command that brings it back on a terminal. */
 void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid);
 
@@ -179,6 +187,9 @@ ATL_MUST_CHECK enum atl_code cli_task_follow(const struct cli_transport *transpo
 typedef void cli_line_fn(const char *line, void *user);
 ATL_MUST_CHECK enum atl_code cli_task_read(const struct cli_transport *transport, const char *upid,
                                            cli_line_fn *fn, void *user, struct atl_error *err);
+
+/* Prints a line of a task's log if it is a warning. */
+void cli_warn_of_line(const char *line, void *user);
 
 /* A local file to upload. The parameter `filename` is its path; its base name becomes the volume name. */
 struct cli_file {
@@ -300,6 +311,9 @@ int cli_complete_and_print(const struct cli_commands *commands, int argc, const 
 
 /* Connects, runs the parsed command and prints the result. Returns the exit code. */
 int cli_run(struct cli_args *args, const struct cli_commands *commands, struct atl_arena *arena);
+/* Returns the columns of standard output, or 0 if it is no terminal. */
+size_t cli_terminal_width(void);
+struct cli_table_options cli_terminal_options(void);
 /* Table output is for people, so it also gets confirmation messages. */
 bool cli_wants_table(const struct cli_args *args);
 /* True for a position of a new firewall rule that the REST API would ignore without the prefix "at:". */
@@ -309,6 +323,8 @@ ATL_MUST_CHECK enum atl_code cli_print_answer(const struct cli_args *args, const
                                               struct atl_error *err);
 /* From now on, cli_report_error() prints and exits as that link does. args is borrowed. */
 void cli_report_as_link(const struct cli_args *args);
+/* From now on, a hint has this id in place of VMID. It is borrowed. */
+void cli_report_for_guest(const char *vmid);
 /* Prints an error, its invalid parameters and a hint to standard error. Returns the exit code. */
 int cli_report_error(const struct atl_error *err, const struct atl_errors *errors);
 
@@ -329,5 +345,7 @@ int cli_write_man_pages(const struct cli_commands *commands, const char *folder)
 /* Prints the answer to --preview (preview.c). Errors: ATL_E_STATE the real call would be refused. */
 ATL_MUST_CHECK enum atl_code cli_preview_print(const struct cli_args *args, const char *json,
                                                struct atl_error *err);
+/* Returns only those errors. */
+ATL_MUST_CHECK enum atl_code cli_preview_check(const char *json, struct atl_error *err);
 
 #endif

@@ -25,6 +25,11 @@ static void hide_secrets(struct cli_args *args, int argc, char **argv, struct at
     }
 }
 
+static size_t help_width(void)
+{
+    return cli_terminal_width() ?: 80;
+}
+
 int main(int argc, char **argv)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -54,15 +59,21 @@ int main(int argc, char **argv)
     }
     args->is_link = aliases.is_link;
     args->link = (struct cli_link){.form = aliases.form, .program = aliases.program, .names = aliases.names};
-    if (cli_args_parse(&commands, aliases.argc, aliases.argv, &arena, args, &err) != ATL_OK)
+    if (cli_args_parse(&commands, aliases.argc, aliases.argv, &arena, args, &err) != ATL_OK) {
+        if (argc == 2 && !args->is_link && args->verb == NULL && args->noun != NULL &&
+            cli_commands_find(&commands, args->noun, NULL) != NULL) { /* a noun alone */
+            cli_help_screen(&commands, args, help_width(), &text);
+            (void)fprintf(stderr, "%s\n", text.data);
+        }
         return cli_report_error(&err, &none);
+    }
     hide_secrets(args, argc, argv, &arena);
     if (args->version)
         return puts("atoll " ATL_VERSION) == EOF;
     if (args->help && args->is_link)
         cli_link_help(&commands, args, aliases.usage, &text);
     else if (args->help || args->noun == NULL)
-        cli_help(&commands, args->noun, args->command, &text);
+        cli_help_screen(&commands, args, help_width(), &text);
     else
         return cli_run(args, &commands, &arena);
     return fputs(text.data, stdout) == EOF;

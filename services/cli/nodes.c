@@ -6,7 +6,9 @@
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "cli.h"
+#include "core/guests.h"
 #include "pure/array.h"
+#include "pure/json_read.h"
 #include "pure/text.h"
 
 static enum atl_code fetch_list(const struct cli_transport *transport, const struct atl_rpc *rpc,
@@ -71,28 +73,25 @@ static bool backs_up_one_guest(const struct cli_args *args)
            strpbrk(param_value(args, "vmid") ?: "", ",; ") == NULL;
 }
 
-/* Returns the node of the guest, or NULL if no vmid was given or the guest is not listed. */
-static const char *node_of_guest(const struct cli_args *args, const struct cli_transport *transport,
-                                 struct atl_arena *arena, bool *ret_unlisted)
+/* The node stays NULL if no vmid was given or the guest is not listed. Errors: those of
+ * cli_guest_check_kind(). */
+static enum atl_code find_node_of_guest(const struct cli_args *args, const struct cli_transport *transport,
+                                        struct atl_arena *arena, const char **ret_node, bool *ret_unlisted,
+                                        struct atl_error *err)
 {
     const char *vmid = param_value(args, "vmid");
     const struct atl_param params[] = {{"type", "vm"}};
     struct atl_error error = {0};
-    const char *node = NULL;
-    json_object *list = NULL;
+    ATL_JSON_AT_EXIT json_object *list = NULL;
     if (!(in_path(args, "vmid") || backs_up_one_guest(args)) || vmid == NULL ||
         fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListResources, params, ATL_COUNT(params), &list,
                    &error) != ATL_OK)
-        return NULL;
-    size_t count = json_object_array_length(list);
-    for (size_t i = 0; i < count && node == NULL; i++) {
-        json_object *row = json_object_array_get_idx(list, i);
-        if (strcmp(text_of(row, "vmid"), vmid) == 0 && text_of(row, "node")[0] != '\0')
-            node = atl_arena_strdup(arena, text_of(row, "node"));
-    }
-    (void)json_object_put(list);
-    *ret_unlisted = node == NULL;
-    return node;
+        return ATL_OK;
+    json_object *row = atl_json_find(list, "vmid", vmid);
+    *ret_unlisted = text_of(row, "node")[0] == '\0';
+    if (!*ret_unlisted)
+        *ret_node = atl_arena_strdup(arena, text_of(row, "node"));
+    return row != NULL ? cli_guest_check_kind(args, row, vmid, err) : ATL_OK;
 }
 
 /* --- tasks: the short id from a table, or any other prefix, can replace the full id --- */
@@ -175,7 +174,8 @@ static enum atl_code guess_node(const struct cli_args *args, const struct cli_tr
                                 struct atl_arena *arena, const char **ret_node, struct atl_error *err)
 {
     bool unlisted = false;
-    *ret_node = node_of_guest(args, transport, arena, &unlisted);
+    *ret_node = NULL;
+    ATL_TRY(find_node_of_guest(args, transport, arena, ret_node, &unlisted, err));
     if (*ret_node == NULL && transport->own_node != NULL)
         *ret_node = transport->own_node(transport->self);
     enum atl_code code = *ret_node != NULL ? ATL_OK : only_node(transport, arena, ret_node, err);

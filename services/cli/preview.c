@@ -34,13 +34,24 @@ static void add_preview_part(json_object *items, const char *title, struct atl_b
     }
 }
 
+enum atl_code cli_preview_check(const char *json, struct atl_error *err)
+{
+    ATL_JSON_AT_EXIT json_object *preview = json_tokener_parse(json);
+    json_object *refusals = atl_json_member(preview, "refusals", json_type_array);
+    if (refusals == NULL)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "the answer is not a preview");
+    return atl_json_length(refusals) == 0 ? ATL_OK
+                                          : atl_fail(err, ATL_E_STATE, NULL, "the call would be refused: %s",
+                                                     atl_json_text(atl_json_at(refusals, 0), "text"));
+}
+
 enum atl_code cli_preview_print(const struct cli_args *args, const char *json, struct atl_error *err)
 {
     ATL_JSON_AT_EXIT json_object *preview = json_tokener_parse(json);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     json_object *refusals = atl_json_member(preview, "refusals", json_type_array);
     if (refusals == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "the answer is not a preview");
+        return cli_preview_check(json, err);
 
     if (cli_wants_table(args)) {
         add_preview_part(atl_json_get(preview, "lost"), "Lost for good", &text);
@@ -55,7 +66,5 @@ enum atl_code cli_preview_print(const struct cli_args *args, const char *json, s
         plain.output = args->output == CLI_OUTPUT_AUTO ? CLI_OUTPUT_JSON : args->output;
         ATL_TRY(cli_print_answer(&plain, json, err));
     }
-    return atl_json_length(refusals) == 0 ? ATL_OK
-                                          : atl_fail(err, ATL_E_STATE, NULL, "the call would be refused: %s",
-                                                     atl_json_text(atl_json_at(refusals, 0), "text"));
+    return cli_preview_check(json, err);
 }

@@ -11,7 +11,9 @@
 #include "atoll/node/v1/care.atl.h"
 #include "core/ceph.h"
 #include "core/children.h"
+#include "core/everyday.h"
 #include "core/link.h"
+#include "core/view.h"
 #include "pure/preview.h"
 #include "pure/text.h"
 
@@ -33,18 +35,28 @@ void cli_report_as_link(const struct cli_args *args)
     link_args = args;
 }
 
+static const char *hinted_guest;
+
+void cli_report_for_guest(const char *vmid)
+{
+    hinted_guest = vmid;
+}
+
 int cli_report_error(const struct atl_error *err, const struct atl_errors *errors)
 {
     if (link_args != NULL)
         return cli_links_report_error(link_args, err, errors);
     print_error(err, errors);
     const char *hint = cli_error_hint(err, errors);
-    if (hint != NULL)
-        (void)fprintf(stderr, "atoll: hint: %s\n", hint);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (hint != NULL) {
+        cli_fill_hint(hint, hinted_guest, &text);
+        (void)fprintf(stderr, "atoll: hint: %s\n", text.data);
+    }
     return cli_exit_code(err->code);
 }
 
-static size_t terminal_width(void)
+size_t cli_terminal_width(void)
 {
     struct winsize size;
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
@@ -59,6 +71,11 @@ static int64_t zone_offset(int64_t seconds)
     return localtime_r(&time, &local) != NULL ? local.tm_gmtoff : 0;
 }
 
+struct cli_table_options cli_terminal_options(void)
+{
+    return (struct cli_table_options){.width = cli_terminal_width(), .zone_offset = zone_offset};
+}
+
 bool cli_wants_table(const struct cli_args *args)
 {
     return args->output == CLI_OUTPUT_TABLE || (args->output == CLI_OUTPUT_AUTO && isatty(STDOUT_FILENO));
@@ -67,11 +84,38 @@ bool cli_wants_table(const struct cli_args *args)
 enum atl_code cli_print_answer(const struct cli_args *args, const char *json, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    const struct cli_table_options options = {.width = terminal_width(), .zone_offset = zone_offset};
+    const struct cli_table_options options = cli_terminal_options();
     const bool is_prose = cli_wants_table(args) && args->command != NULL && strcmp(args->noun, "ceph") == 0 &&
                           cli_ceph_text(args->command->rpc, json, &text);
-    if (!is_prose)
+    if (args->output == CLI_OUTPUT_CSV)
+        cli_view_text(args, json, NULL, options, &text);
+    else if (!is_prose)
         ATL_TRY(cli_answer_text(args, json, isatty(STDOUT_FILENO), options, &text, err));
+    if (text.data != NULL && fputs(text.data, stdout) == EOF)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
+    return ATL_OK;
+}
+
+/* Prints an answer with the columns that come from the cluster's resources, such as a guest's address. */
+static enum atl_code print_view(const struct cli_args *args, const struct cli_transport *transport,
+                                const char *json, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf resources = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    const struct atl_param type = {"type", cli_view_resource_type(args)};
+    struct atl_errors errors = {0};
+    if (type.value != NULL && transport->call(transport->self, &atl_rpc_cluster_v1_Cluster_ListResources,
+                                              &type, 1, &resources, &errors, err) != ATL_OK) {
+        if (args->view.filter_count > 0) /* it would drop rows that match */
+            return err->code;
+        ATL_FREE_AT_EXIT char *warning = atl_format("some columns are missing: %s", err->text);
+        cli_warn(warning);
+    }
+    struct cli_args shown = *args;
+    shown.output = cli_view_output(args, isatty(STDOUT_FILENO));
+    cli_view_text(&shown, json, resources.data, cli_terminal_options(), &text);
+    if (text.length == 0 && strcmp(json, "[]") != 0 && isatty(STDOUT_FILENO))
+        atl_buf_text(&text, "No entry matches.\n");
     if (text.data != NULL && fputs(text.data, stdout) == EOF)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write the answer");
     return ATL_OK;
@@ -203,6 +247,8 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     if (follow)
         code = args->is_link ? cli_links_follow(args, transport, upid, &err)
                              : cli_task_follow(transport, upid, &err);
+    else if (code == ATL_OK && cli_view_applies(args, isatty(STDOUT_FILENO)))
+        code = print_view(args, transport, json.data, &err);
     else if (code == ATL_OK && !cli_is_download(args->command->rpc))
         code = cli_print_answer(args, json.data, &err);
     code = cli_backup_end(code, &err);
@@ -305,7 +351,11 @@ int cli_run(struct cli_args *args, const struct cli_commands *commands, struct a
     if (code != ATL_OK)
         return cli_report_error(&err, &errors);
     int exit_code = 0;
-    if (args->command == NULL || !cli_events_handles(args)) /* only `pvesh ls` may have no command */
+    if (cli_is_batch(args))
+        exit_code = cli_batch_run(args, commands, &transport, arena);
+    else if (cli_names_resolve(args, &transport, arena, &err) != ATL_OK)
+        exit_code = cli_report_error(&err, &errors);
+    else if (args->command == NULL || !cli_events_handles(args)) /* only `pvesh ls` may have no command */
         exit_code = run_command(args, &transport, commands, arena);
     else if (cli_events_follow(args, &transport, &errors, &err) != ATL_OK)
         exit_code = cli_report_error(&err, &errors);

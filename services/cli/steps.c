@@ -181,7 +181,7 @@ enum atl_code cli_task_follow(const struct cli_transport *transport, const char 
     return cli_task_read(transport, upid, print_line, NULL, err);
 }
 
-static void print_warning(const char *line, void *user)
+void cli_warn_of_line(const char *line, void *user)
 {
     (void)user;
     if (atl_log_line_read(line, &line) == ATL_LINE_WARNING)
@@ -190,7 +190,7 @@ static void print_warning(const char *line, void *user)
 
 enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid, struct atl_error *err)
 {
-    return wait_for_task(transport, upid, (struct log){.fn = print_warning}, err);
+    return wait_for_task(transport, upid, (struct log){.fn = cli_warn_of_line}, err);
 }
 
 static bool hides_warnings;

@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """The command line against a node: as the local root user, and with --host and a token."""
+import csv
+import io
 import json
 import os
 import re
@@ -9,6 +11,7 @@ import unittest
 from pathlib import Path
 
 import support_path  # noqa: F401
+from support.cases import NodeCase, add_user
 from support.node import NodeEnv
 from support.paths import BUILD, binary
 from support.wait import wait_for_api
@@ -124,7 +127,7 @@ class CommandLine(unittest.TestCase):
                 (("vm", "list"), rf"\n +310 +web +stopped +{self.env.name}"),
                 (("ct", "list"), r"^There are no entries"), (("cluster", "status"), r"^name +type +online"),
                 (("cluster", "resources"), r"\nqemu/310 +web +stopped"), (("storage", "on-node"), r" [KMGT]iB "),
-                (("task", "list"), r"qmcreate +310 +OK"), (("store", "list"), r"priv/authkey.key"),
+                (("task", "list"), r"create VM +310 +web +OK"), (("store", "list"), r"priv/authkey.key"),
                 (("vm", "set", "310", "--memory", "128"), r"^Virtual machine 310 was changed\.\n$"),
                 (("pool", "create", "shown"), r"^Pool shown was created"),
                 (("pool", "delete", "shown"), r"^Pool shown was removed")):
@@ -133,7 +136,7 @@ class CommandLine(unittest.TestCase):
                 self.assertRegex(text, wanted)
                 self.assertLessEqual(max(map(len, text.splitlines())), 80, text)
                 self.assertNotRegex(text, r"\b1[67]\d{8}\b", "a time that only programs read")
-        task = re.search(r"^(\S+) +qmcreate +310", self.terminal("atoll", "task", "list"), re.M)[1]
+        task = re.search(r"^(\S+) +create VM +310", self.terminal("atoll", "task", "list"), re.M)[1]
         self.assertIn("TASK OK", self.terminal("atoll", "task", "log", task))
 
     def test_names_from_other_tools_show_what_scripts_read(self):
@@ -325,6 +328,100 @@ class CommandLine(unittest.TestCase):
                               capture_output=True, text=True, timeout=60, check=False)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("config-store", done.stderr)
+
+
+class Everyday(NodeCase):
+    """The commands without a noun, with names, tags and a container that really runs."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.env.set_up_storage()
+        cls.atoll("vm", "create", "100", "--name", "web", "--memory", "64", "--tags", "prod")
+        cls.env.make_ct(200, hostname="cache", tags="prod;small", net0="name=eth0,bridge=vmbr0,ip=192.0.2.20/24")
+        cls.atoll("stop", "cache")
+
+    def ids(self) -> list[int]:
+        return [row["vmid"] for row in json.loads(self.atoll("list", "-o", "json"))]
+
+    def run_as(self, token: str, *words: str) -> str:
+        done = self.env.run("env", f"ATOLL_TOKEN={token}", f"ATOLL_CACERT={self.env.ca}", f"ATOLL_HOST={self.env.node.url}",
+                            binary("atoll"), *words, check=False)
+        return f"{done.returncode} {done.stdout}{done.stderr}"
+
+    def test_both_kinds_start_take_snapshots_and_stop(self) -> None:
+        self.assertEqual(self.atoll("start", "--tag", "prod"),
+                         "VM 100 (web) was started.\nContainer 200 (cache) was started.\n")
+        self.assertEqual(self.atoll("start", "cache"), "Container 200 (cache) is already running.\n")
+        self.assertEqual(self.atoll("shell", "cache", text_in="hostname\n"), "cache\n")
+        self.assertRegex(self.atoll("list", "ache"), r"\n +200 +cache +ct +\w+ +192.0.2.20 ")
+        self.atoll("stop", "web", "200")
+        self.assertEqual([self.status("qemu", 100)["status"], self.status("lxc", 200)["status"]], ["stopped"] * 2)
+
+        self.atoll("snapshot", "web", "cache", "first")
+        self.atoll("vm", "snapshot", "create", "web", "second")
+        self.assertEqual(self.atoll("snapshot", "ls", "web", "--columns", "name", "--sort", "name", "--no-header").split(),
+                         ["current", "first", "second"])
+        self.atoll("set", "cache", "--memory", "96")
+        self.atoll("snapshot", "rollback", "cache", "first")
+        self.assertNotEqual(self.config("lxc", 200)["memory"], 96)
+        for line, wanted in (("snapshot rollback cache ", ["first"]), ("start ca", ["cache"]), ("vm start w", ["web"]),
+                             ("stop --tag sm", ["small"]), ("vm launch debian-13", ["debian-13"])):
+            wait_for_api(f"{wanted} after '{line}'", 20, lambda line=line, wanted=wanted: wanted == self.env.run(
+                "env", f"ATOLL_RUN_DIR={self.env.node.run_dir}", "ASAN_OPTIONS=detect_leaks=0", binary("atoll"), "__complete",
+                *line.split(" ")).stdout.split())
+
+    def test_one_failure_does_not_hold_the_others_back(self) -> None:
+        self.atoll("vm", "create", "110", "--protection", "1")
+        self.atoll("vm", "create", "111")
+        self.assertIn("atoll: VM 110: ", self.atoll("vm", "delete", "110", "111", "--yes", code=1))
+        self.assertEqual(self.ids(), [100, 110, 200])
+        self.atoll("set", "110", "--protection", "0", "--name", "renamed")
+        self.atoll("rm", "renamed")
+
+    def test_a_deletion_of_several_needs_yes(self) -> None:
+        self.atoll("vm", "create", "120", "--name", "twin", "--tags", "test")
+        self.env.make_ct(220, hostname="twin", tags="test")
+        self.atoll("ct", "stop", "twin")
+        for words in (("delete", "--tag", "test"), ("rm", "120", "220"), ("vm", "delete", "--tag", "test")):
+            self.assertRegex(self.atoll(*words, code=2), r"(?s)VM 120 \(twin\).*add --yes")
+        self.assertIn("120 (VM on", self.atoll("delete", "twin", "--yes", code=2))
+        self.atoll("delete", "120", "absent", "--yes", code=5)
+        self.assertIn("For container 220 (twin):", self.atoll("delete", "--tag", "test", "--preview", "--yes"))
+        self.assertEqual(self.ids(), [100, 120, 200, 220])
+        self.assertEqual([row["vmid"] for row in json.loads(self.atoll("delete", "--tag", "test", "-y", "-o", "json"))],
+                         [120, 220])
+        self.assertEqual(self.ids(), [100, 200])
+
+    def test_names_work_in_other_commands_and_the_wrong_kind_is_named(self) -> None:
+        self.atoll("pool", "create", "shop")
+        self.atoll("pool", "set", "shop", "--vms", "web,cache")
+        self.assertEqual(sorted(row["vmid"] for row in self.rest.get("/pools/shop")["members"]), [100, 200])
+        self.assertIn("web is a virtual machine", self.atoll("ct", "config", "web", code=5))
+        self.assertIn("200 is a container", self.atoll("vm", "status", "200", code=5))
+
+    def test_a_tenant_learns_nothing_of_other_guests(self) -> None:
+        self.atoll("vm", "create", "130", "--name", "cache", "--tags", "prod")
+        self.addCleanup(self.atoll, "delete", "130")
+        token = add_user(self.rest, "tenant@pve", (("/vms/130", "PVEVMAdmin"),))
+        self.assertEqual(self.run_as(token, "list", "--columns", "vmid", "--no-header").split(), ["0", "130"])
+        self.assertIn('"vmid":130', self.run_as(token, "status", "cache"))
+        self.assertNotRegex(self.run_as(token, "delete", "--tag", "prod"), "100|200")
+        for command, hidden, absent in (("start", "web", "xyz"), ("start", "wev", "xyz"), ("start", "100", "999"),
+                                        ("ct status", "web", "xyz"), ("vm status", "200", "999"),
+                                        ("stop --tag", "small", "xyz")):
+            self.assertEqual(self.run_as(token, *command.split(), hidden).replace(hidden, absent),
+                             self.run_as(token, *command.split(), absent))
+
+    def test_lists_have_csv_and_added_columns_but_a_pipe_gets_the_json_of_the_api(self) -> None:
+        comment = 'a "quoted", text\nin two lines'
+        self.rest.post("/pools", poolid="odd", comment=comment)
+        rows = csv.DictReader(io.StringIO(self.atoll("pool", "ls", "--poolid", "odd", "-o", "csv")))
+        self.assertEqual([row["comment"] for row in rows], [comment])
+        self.assertEqual(json.loads(self.atoll("storage", "list")), self.rest.get("/storage"))
+        self.assertNotIn("ip", json.loads(self.atoll("ct", "list"))[0])
+        self.assertEqual(self.atoll("ct", "list", "--columns", "name,ip", "-o", "csv"), "name,ip\ncache,192.0.2.20\n")
+        wait_for_api("the usage", 30, lambda: re.search(r"available .*iB +[\d.]+%", self.atoll("storage", "ls", "-o", "table")))
 
 
 if __name__ == "__main__":

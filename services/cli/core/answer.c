@@ -60,7 +60,7 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
     const bool is_auto = args->output == CLI_OUTPUT_AUTO;
     if (cli_link_flag(args, "quiet", false) || cli_link_flag(args, "silent", false))
         return ATL_OK;
-    options.has_no_header = cli_link_flag(args, "noheader", false);
+    options.has_no_header = cli_link_flag(args, "noheader", args->view.has_no_header);
     options.has_no_border = cli_link_flag(args, "noborder", false);
     options.has_plain_numbers = !cli_link_flag(args, "human-readable", true);
     options.has_plain_flags = args->is_link;

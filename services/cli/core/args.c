@@ -3,13 +3,12 @@
 
 #include <string.h>
 
-#include "atoll/export/v1/pve.atl.h"
-#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/local/v1/local.atl.h"
-#include "atoll/lxc/v1/launch.atl.h"
 #include "atoll/node/v1/care.atl.h"
-#include "atoll/qemu/v1/launch.atl.h"
+#include "core/everyday.h"
 #include "core/link.h"
+#include "core/suggest.h"
+#include "core/view.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
@@ -49,11 +48,14 @@ static enum atl_code read_output(struct reader *r, const char *value)
         r->args->output = CLI_OUTPUT_JSON_PRETTY;
     else if (strcmp(value, "yaml") == 0)
         r->args->output = CLI_OUTPUT_YAML;
+    else if (strcmp(value, "csv") == 0 && !r->args->is_link)
+        r->args->output = CLI_OUTPUT_CSV;
     else if (strcmp(value, "table") == 0 || (r->args->is_link && strcmp(value, "text") == 0))
         r->args->output = CLI_OUTPUT_TABLE;
     else
         return atl_fail(r->err, ATL_E_INVALID, "output", "%s, json, json-pretty or yaml, not '%s'",
-                        r->args->is_link ? "--output-format must be text" : "--output must be table", value);
+                        r->args->is_link ? "--output-format must be text" : "--output must be table, csv",
+                        value);
     return ATL_OK;
 }
 
@@ -66,6 +68,12 @@ static bool read_flag(struct reader *r, const char *name)
         r->args->version = true;
     else if (strcmp(name, "no-follow") == 0)
         r->args->no_follow = true;
+    else if (strcmp(name, "help-all") == 0 && !r->args->is_link)
+        r->args->help = r->args->help_all = true;
+    else if (strcmp(name, "no-header") == 0 && !r->args->is_link)
+        r->args->view.has_no_header = true;
+    else if (strcmp(name, "yes") == 0 && cli_takes_guests(r->args))
+        r->args->is_confirmed = true;
     else
         return false;
     return true;
@@ -137,7 +145,7 @@ static bool runs_program(const struct cli_args *args)
 
 /*
  * Returns true if the next word is the value of a boolean option. After an option of a link, a word that is
- * no boolean is an argument: "pct destroy --purge 200".
+ * no boolean is an argument: "pct destroy --purge 200". The same holds where a guest may follow.
  */
 static bool has_boolean_value(const struct reader *r)
 {
@@ -145,26 +153,34 @@ static bool has_boolean_value(const struct reader *r)
     if (r->at + 1 >= r->argc)
         return false;
     const char *next = r->argv[r->at + 1];
-    if (r->args->is_link || runs_program(r->args))
+    if (r->args->is_link || runs_program(r->args) || cli_takes_guests(r->args) ||
+        r->positional_at < r->positionals)
         return atl_bool_from_text(next, &value);
-    return !atl_text_begins(next, "--");
+    return !atl_text_begins(next, "--") && strcmp(next, "-o") != 0;
 }
 
 /* Accepts - and _ in option names: --max-restart also finds max_restart. */
-static const struct atl_field *find_field(struct reader *r, const char **name)
+static const struct atl_field *find_field_of(struct reader *r, const struct cli_command *command,
+                                             const char **name)
 {
-    const struct atl_field *field = cli_command_field(r->args->command, *name);
+    const struct atl_field *field = cli_command_field(command, *name);
     static const char marks[] = {'-', '_'};
     for (size_t i = 0; i < ATL_COUNT(marks) && field == NULL; i++) {
         char *other = atl_arena_strdup(r->arena, *name);
         for (char *at = other; *at != '\0'; at++)
             if (*at == marks[i])
                 *at = marks[1 - i];
-        field = cli_command_field(r->args->command, other);
+        field = cli_command_field(command, other);
         if (field != NULL)
             *name = other;
     }
     return field;
+}
+
+static const struct atl_field *find_field(struct reader *r, const char **name)
+{
+    const struct atl_field *field = find_field_of(r, r->args->command, name);
+    return field == NULL && r->args->ct_command != NULL ? find_field_of(r, r->args->ct_command, name) : field;
 }
 
 bool cli_option_reads_text(const struct atl_rpc *rpc, const struct atl_field *field)
@@ -187,15 +203,35 @@ static enum atl_code refuse_option(const struct reader *r, const char *name)
     if (twin != NULL && cli_command_field(twin, name) != NULL)
         return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; use atoll %s %s for it", name,
                         twin->noun, twin->verb);
-    return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll %s %s --help", name,
-                    command->noun, command->verb);
+    const char *meant = r->args->is_link ? NULL : cli_suggest_option(r->args, name, r->arena);
+    if (meant != NULL)
+        return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; did you mean --%s?", name, meant);
+    return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll %s --help", name,
+                    cli_typed_words(r->args, r->arena));
+}
+
+/* Reads an option that is no parameter of the method. */
+static enum atl_code read_other_option(struct reader *r, const char *name, const char *inline_value)
+{
+    const bool selects = strcmp(name, "tag") == 0 && cli_takes_guests(r->args);
+    if (!selects && !cli_view_has_option(r->args, name))
+        return refuse_option(r, name);
+    const char *value = read_value(r, inline_value);
+    if (value == NULL || (selects && value[0] == '\0'))
+        return atl_fail(r->err, ATL_E_INVALID, name, "--%s needs a value", name);
+    if (!selects)
+        return cli_view_add_option(r->args, name, value, r->arena, r->err);
+    if (r->args->tag != NULL)
+        return atl_fail(r->err, ATL_E_INVALID, name, "--tag can be given only once");
+    r->args->tag = value;
+    return ATL_OK;
 }
 
 static enum atl_code read_parameter(struct reader *r, const char *name, const char *inline_value)
 {
     const struct atl_field *field = find_field(r, &name);
     if (field == NULL)
-        return refuse_option(r, name);
+        return read_other_option(r, name, inline_value);
     const char *value = inline_value;
     if (value == NULL && field->kind == ATL_KIND_BOOL && !has_boolean_value(r))
         value = "1";
@@ -302,132 +338,6 @@ static enum atl_code read_option(struct reader *r, const char *word)
                           : read_named_option(r, name, inline_value);
 }
 
-/* A command that affects all guests of a node needs an explicit node name. */
-static bool acts_on_a_node(const struct atl_rpc *rpc)
-{
-    static const char area[] = "atoll.node.";
-    return rpc->verb != ATL_GET && atl_text_begins(rpc->service->name, area);
-}
-
-/* Returns true for the {node} of /nodes/{node}, unless the command changes or deletes that node. */
-static bool is_implicit_node(const struct atl_rpc *rpc, const char *path, const char *name, size_t length,
-                             const char *rest)
-{
-    static const char own[] = "/nodes/{node}";
-    return length == 4 && atl_text_begins(name, "node") && atl_text_begins(path, own) &&
-           (rpc->verb != ATL_DELETE || rest[0] != '\0') && !acts_on_a_node(rpc);
-}
-
-static bool is_required(const struct atl_rpc *rpc, const char *name)
-{
-    const struct atl_field *field = atl_message_field(rpc->input, name);
-    return field != NULL && (field->flags & ATL_F_REQUIRED);
-}
-
-bool cli_is_launch(const struct atl_rpc *rpc)
-{
-    return rpc == &atl_rpc_qemu_v1_Launcher_Launch || rpc == &atl_rpc_lxc_v1_Launcher_Launch;
-}
-
-/* The commands of atoll.image take the required parameters that name things as arguments. */
-static size_t list_image_positionals(const struct atl_rpc *rpc, const char *names[CLI_POSITIONALS])
-{
-    static const char *const known[] = {"id", "storage", "image", "template", "reference", "url"};
-    size_t count = 0;
-    for (size_t i = 0; i < ATL_COUNT(known); i++)
-        if (is_required(rpc, known[i]))
-            names[count++] = known[i];
-    return count;
-}
-
-static bool creates_in_network(const struct atl_rpc *rpc)
-{
-    return rpc->verb == ATL_POST && (atl_text_begins(rpc->service->name, "atoll.sdn.") ||
-                                     atl_text_begins(rpc->service->name, "atoll.firewall."));
-}
-
-/* Such a command takes the name of the new object after the path parameters. */
-static size_t add_network_positionals(const struct atl_rpc *rpc, const char *names[CLI_POSITIONALS],
-                                      size_t count)
-{
-    static const char *const known[] = {"name",       "subnet", "node_id", "ip", "vnet",         "zone",
-                                        "controller", "ipam",   "dns",     "id", "route-map-id", "group"};
-    size_t i = 0;
-    while (i < ATL_COUNT(known) && !is_required(rpc, known[i]))
-        i++;
-    if (i < ATL_COUNT(known) && (count == 0 || strcmp(names[count - 1], known[i]) != 0))
-        names[count++] = known[i];
-    if (is_required(rpc, "cidr"))
-        names[count++] = "cidr";
-    return count;
-}
-
-static size_t list_positionals(const struct atl_rpc *rpc, struct atl_arena *arena,
-                               const char *names[CLI_POSITIONALS])
-{
-    /* If the path has no positional parameters, these are positional when they are required. */
-    static const char *const more[] = {"vmid",   "clustername", "hostname",      "address", "sid",
-                                       "group",  "rule",        "poolid",        "userid",  "groupid",
-                                       "roleid", "storage",     "resource-mode", "store",   "path",
-                                       "source", "file",        "destination",   "volume",  "iface"};
-    const char *path = rpc->path ?: "";
-    size_t count = 0;
-    if (cli_is_launch(rpc)) {
-        names[count++] = "image";
-        names[count++] = rpc == &atl_rpc_qemu_v1_Launcher_Launch ? "name" : "hostname";
-        return count;
-    }
-    if (atl_text_begins(rpc->service->name, "atoll.image."))
-        return list_image_positionals(rpc, names);
-    for (const char *at = path; (at = strchr(at, '{')) != NULL;) {
-        const char *name = at + 1;
-        size_t length = strcspn(name, "}");
-        at = name + length + 1;
-        if (!is_implicit_node(rpc, path, name, length, at) && count < CLI_POSITIONALS)
-            names[count++] = atl_arena_strndup(arena, name, length);
-    }
-    if (creates_in_network(rpc))
-        return add_network_positionals(rpc, names, count);
-    if (count > 0) { /* a required target node follows the path parameters */
-        if (strstr(path, "{node}") == NULL && is_required(rpc, "node") && count < CLI_POSITIONALS)
-            names[count++] = "node";
-        return count;
-    }
-    if (is_required(rpc, "rule") && is_required(rpc, "type"))
-        names[count++] = "type"; /* "rule create node-affinity NAME" */
-    for (size_t i = 0; i < ATL_COUNT(more) && count < CLI_POSITIONALS; i++)
-        if (is_required(rpc, more[i]))
-            names[count++] = more[i];
-    return count;
-}
-
-static size_t list_fleet_positionals(const struct atl_rpc *rpc, const char *names[CLI_POSITIONALS])
-{
-    static const char *const known[] = {"fleet", "count", "member", "userid"};
-    size_t count = 0;
-    for (size_t i = 0; i < ATL_COUNT(known); i++)
-        if (is_required(rpc, known[i]))
-            names[count++] = known[i];
-    return count;
-}
-
-size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const char *names[CLI_POSITIONALS])
-{
-    if (is_required(rpc, "fleet"))
-        return list_fleet_positionals(rpc, names);
-    if (rpc == &atl_rpc_node_v1_NodeUpgrades_Upgrade)
-        names[0] = "nodes";
-    else if (rpc->service == &atl_svc_kubernetes_v1_Clusters && is_required(rpc, "name"))
-        names[0] = "name";
-    else if (is_required(rpc, "plan") || is_required(rpc, "site"))
-        names[0] = is_required(rpc, "plan") ? "plan" : "site";
-    else if (rpc == &atl_rpc_export_v1_Pve_Export)
-        names[0] = "folder"; /* atoll does not send it */
-    else
-        return list_positionals(rpc, arena, names);
-    return 1;
-}
-
 /* pvesh accepts "nodes" and "/nodes/" for "/nodes". The top becomes "". */
 static const char *normalize_path(const char *path, struct atl_arena *arena)
 {
@@ -482,6 +392,8 @@ static void read_verb(struct reader *r)
         const struct cli_command *command = cli_commands_find(r->commands, args->noun, words);
         if (command == NULL && args->command == NULL) /* among former names, the shortest wins */
             command = cli_commands_find_former(r->commands, args->noun, words);
+        if (command == NULL && !args->is_link)
+            command = cli_commands_find_synonym(r->commands, args->noun, words, r->arena);
         if (command == NULL && (args->command != NULL ||
                                 *cli_commands_next_words(r->commands, args->noun, words, r->arena) == NULL))
             continue;
@@ -495,10 +407,19 @@ static void read_verb(struct reader *r)
 static enum atl_code no_such_verb(struct reader *r)
 {
     const struct cli_args *args = r->args;
+    const char *next = r->at + 1 < r->argc ? r->argv[r->at + 1] : "";
     ATL_BUF_AT_EXIT struct atl_buf more = {0};
     for (const char **word = cli_commands_next_words(r->commands, args->noun, args->verb, r->arena);
          *word != NULL; word++)
         atl_buf_printf(&more, "%s%s", more.length > 0 ? ", " : "", *word);
+    if (more.length > 0 && (atl_text_is(next, "--help") || atl_text_is(next, "-h") || args->help))
+        return ATL_OK;
+    const char *meant = more.length > 0 ? cli_suggest_verb(r->commands, args, args->verb, next, r->arena)
+                                        : cli_suggest_verb(r->commands, args, NULL, args->verb, r->arena);
+    if (meant != NULL)
+        return atl_fail(r->err, ATL_E_INVALID, NULL,
+                        "unknown command 'atoll %s %s%s%s'; did you mean 'atoll %s'?", args->noun, args->verb,
+                        more.length > 0 ? " " : "", more.length > 0 ? next : "", meant);
     if (more.length > 0)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "'atoll %s %s' must be followed by one of: %s",
                         args->noun, args->verb, more.data);
@@ -538,10 +459,21 @@ static const char *next_link_name(const struct reader *r)
     return NULL;
 }
 
+/* The guest of a backup may have been deleted, so its name is not looked up. */
+static enum atl_code add_guest_filter(struct reader *r, const char *word)
+{
+    if (cli_is_id(word))
+        return cli_view_add_option(r->args, "vmid", word, r->arena, r->err);
+    const char *pattern = cli_lists_guests(r->args) ? atl_arena_format(r->arena, "*%s*", word) : word;
+    return cli_view_add_option(r->args, "name", pattern, r->arena, r->err);
+}
+
 static enum atl_code read_argument(struct reader *r, const char *word)
 {
     struct cli_args *args = r->args;
     const char *name = next_link_name(r);
+    if (args->command == NULL) /* after the help of an object */
+        return ATL_OK;
     const struct cli_link_option *option = name != NULL ? cli_link_find_option(args, name) : NULL;
     if (name != NULL)
         return option != NULL ? cli_link_set(args, option, word, r->err) : add_param(r, name, word);
@@ -557,34 +489,67 @@ static enum atl_code read_argument(struct reader *r, const char *word)
     }
     if (args->command->rpc->path != NULL && strcmp(args->command->rpc->path, "/nodes/{node}/vzdump") == 0)
         return add_param(r, "vmid", word); /* any number of guests */
+    if (cli_lists_guests(args) || cli_lists_backups(args))
+        return add_guest_filter(r, word);
+    if (r->positional_at == r->positionals && cli_takes_guests(args))
+        return add_param(r, "vmid", word);
     if (r->positional_at == r->positionals || args->link.names != NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
     return add_param(r, r->positional[r->positional_at++], word);
 }
 
+static enum atl_code read_command(struct reader *r)
+{
+    struct cli_args *args = r->args;
+    read_verb(r);
+    if (args->command == NULL)
+        return no_such_verb(r);
+    if (args->everyday != NULL)
+        args->ct_command = cli_commands_find_any(r->commands, "ct", args->verb, r->arena);
+    if (r->at + 1 < r->argc) /* "vm snapshot lst" is a command with the argument "lst" */
+        args->meant = cli_suggest_verb(r->commands, args, args->verb, r->argv[r->at + 1], r->arena);
+    r->positionals = cli_positionals(args->command->rpc, r->arena, r->positional);
+    return add_fixed_params(r);
+}
+
+static enum atl_code read_first_word(struct reader *r, const char *word)
+{
+    struct cli_args *args = r->args;
+    args->everyday = args->is_link ? NULL : cli_everyday_find(word);
+    if (args->everyday != NULL && args->everyday->noun == NULL) {
+        args->command = cli_guest_list_command(r->arena);
+        args->noun = args->command->noun;
+        args->verb = word;
+        return add_fixed_params(r);
+    }
+    args->noun = args->everyday != NULL ? args->everyday->noun : word;
+    if (args->everyday != NULL)
+        return read_command(r);
+    if (strcmp(word, "api") == 0 || cli_commands_find(r->commands, word, NULL) != NULL)
+        return ATL_OK;
+    const char *meant = cli_suggest_noun(r->commands, word, r->arena);
+    if (meant != NULL)
+        return atl_fail(r->err, ATL_E_INVALID, NULL, "unknown command '%s'; did you mean 'atoll %s'?", word,
+                        meant);
+    return atl_fail(r->err, ATL_E_INVALID, NULL, "unknown command '%s'; see atoll --help", word);
+}
+
 static enum atl_code read_word(struct reader *r, const char *word)
 {
     struct cli_args *args = r->args;
-    if (args->noun == NULL && strcmp(word, "help") == 0) {
+    if (args->noun == NULL && strcmp(word, "help") == 0)
         args->help = true;
-        return ATL_OK;
-    }
-    if (args->noun == NULL) {
-        args->noun = word;
-        if (strcmp(word, "api") != 0 && cli_commands_find(r->commands, word, NULL) == NULL)
-            return atl_fail(r->err, ATL_E_INVALID, NULL, "unknown command '%s'; see atoll --help", word);
-        return ATL_OK;
-    }
-    if (strcmp(args->noun, "api") == 0)
+    else if (args->noun == NULL && args->help && strcmp(word, "all") == 0)
+        args->help_all = true;
+    else if (args->noun == NULL && strcmp(word, "version") == 0)
+        args->version = true;
+    else if (args->noun == NULL)
+        return read_first_word(r, word);
+    else if (strcmp(args->noun, "api") == 0)
         return read_api(r, word);
-    if (args->verb == NULL) {
-        read_verb(r);
-        if (args->command == NULL)
-            return no_such_verb(r);
-        r->positionals = cli_positionals(r->args->command->rpc, r->arena, r->positional);
-        return add_fixed_params(r);
-    }
-    return read_argument(r, word);
+    else
+        return args->verb == NULL ? read_command(r) : read_argument(r, word);
+    return ATL_OK;
 }
 
 /* A volume id such as "local:iso/a.iso" includes its storage, so the storage argument is optional. */
@@ -610,6 +575,25 @@ static enum atl_code add_storage(struct reader *r)
     return ATL_OK;
 }
 
+static enum atl_code check_positionals(const struct reader *r)
+{
+    const struct cli_args *args = r->args;
+    if (cli_is_launch(args->command->rpc) || args->link.form == CLI_FORM_FACTORS)
+        return ATL_OK;
+    for (size_t i = r->positional_at; i < r->positionals; i++) {
+        const char *name = r->positional[i];
+        if (was_given(args, name))
+            continue;
+        if (strcmp(name, "node") == 0)
+            return atl_fail(r->err, ATL_E_INVALID, name, "which node? atoll %s %s NODE", args->command->noun,
+                            args->command->verb);
+        return atl_fail(r->err, ATL_E_INVALID, name, "%s is missing; see atoll %s --help",
+                        args->everyday != NULL && i == 0 ? "the guest" : name,
+                        cli_typed_words(args, r->arena));
+    }
+    return ATL_OK;
+}
+
 static enum atl_code check_complete(struct reader *r)
 {
     struct cli_args *args = r->args;
@@ -622,17 +606,19 @@ static enum atl_code check_complete(struct reader *r)
         return ATL_OK; /* --all takes the place of the nodes */
     if (args->command == NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "a verb is required; see atoll %s --help", args->noun);
-    const bool are_optional = cli_is_launch(args->command->rpc) || args->link.form == CLI_FORM_FACTORS;
-    for (size_t i = r->positional_at; i < r->positionals && !are_optional; i++)
-        if (!was_given(args, r->positional[i]) && strcmp(r->positional[i], "node") == 0)
-            return atl_fail(r->err, ATL_E_INVALID, "node", "which node? atoll %s %s NODE",
-                            args->command->noun, args->command->verb);
-        else if (!was_given(args, r->positional[i]))
-            return atl_fail(r->err, ATL_E_INVALID, r->positional[i], "%s is missing; see atoll %s %s --help",
-                            r->positional[i], args->command->noun, args->command->verb);
+    if (cli_takes_guests(args))
+        return cli_guests_finish(args, r->arena, r->err);
+    ATL_TRY(check_positionals(r));
     if (runs_program(args) && args->program_count == 0)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "the program is missing; write it after the id and --");
     return args->is_link ? cli_link_finish(r->commands, args, r->arena, r->err) : ATL_OK;
+}
+
+/* -o FORM, -o=FORM and -oFORM. Another word that begins so may be an argument. */
+static bool names_output(const char *word)
+{
+    static const char *const words[] = {"-o", "-ojson", "-oyaml", "-ocsv", "-otable"};
+    return atl_text_begins(word, "-o=") || ATL_TEXTS_HAVE(words, ATL_COUNT(words), word);
 }
 
 static enum atl_code read_next(struct reader *r, const char *word)
@@ -644,6 +630,12 @@ static enum atl_code read_next(struct reader *r, const char *word)
         return read_option(r, word + 2);
     if (strcmp(word, "-h") == 0 || (is_link && cli_link_is_option(word)))
         return read_option(r, word + 1);
+    if (!is_link && names_output(word))
+        return read_named_option(r, "output", word[2] == '\0' ? NULL : word + 2 + (word[2] == '='));
+    if (strcmp(word, "-y") == 0 && cli_takes_guests(r->args))
+        return read_option(r, "yes");
+    if (word[0] == '-' && word[1] != '-' && (cli_takes_guests(r->args) || cli_lists_guests(r->args)))
+        return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
     if (strcmp(word, "--") != 0 || !(is_link || runs_program(r->args)))
         return read_word(r, word);
     r->has_seen_dashes = true;

@@ -143,6 +143,37 @@ const struct cli_command *cli_commands_find_former(const struct cli_commands *co
     return NULL;
 }
 
+const struct cli_command *cli_commands_find_synonym(const struct cli_commands *commands, const char *noun,
+                                                    const char *verb, struct atl_arena *arena)
+{
+    /* The first row that gives a command wins. */
+    static const char *const synonyms[][2] = {{"ls", "list"},     {"rm", "delete"},    {"show", "status"},
+                                              {"show", "config"}, {"info", "status"},  {"restart", "reboot"},
+                                              {"shell", "enter"}, {"shell", "console"}};
+    const char *space = strrchr(verb, ' ');
+    const char *last = space != NULL ? space + 1 : verb;
+    const bool is_guest = atl_text_is(full_noun(noun), "qemu") || atl_text_is(full_noun(noun), "lxc");
+    if (is_guest && strcmp(verb, "show") == 0)
+        return cli_commands_find(commands, noun, "config");
+    for (size_t i = 0; i < ATL_COUNT(synonyms); i++) {
+        if (strcmp(synonyms[i][0], last) != 0)
+            continue;
+        const char *words = atl_arena_format(arena, "%.*s%s", (int)(last - verb), verb, synonyms[i][1]);
+        const struct cli_command *command = cli_commands_find(commands, noun, words);
+        if (command != NULL)
+            return command;
+    }
+    return NULL;
+}
+
+const struct cli_command *cli_commands_find_any(const struct cli_commands *commands, const char *noun,
+                                                const char *verb, struct atl_arena *arena)
+{
+    const struct cli_command *command =
+        cli_commands_find(commands, noun, verb) ?: cli_commands_find_former(commands, noun, verb);
+    return command ?: cli_commands_find_synonym(commands, noun, verb, arena);
+}
+
 const char **cli_commands_next_words(const struct cli_commands *commands, const char *noun, const char *typed,
                                      struct atl_arena *arena)
 {

@@ -2,7 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "atoll/cluster/v1/cluster.atl.h"
+#include "atoll/image/v1/catalogue.atl.h"
 #include "core/core.h"
+#include "core/everyday.h"
+#include "core/guests.h"
+#include "core/view.h"
 #include "pure/text.h"
 
 void cli_offer(struct atl_buf *out, const char *word, const char *typed)
@@ -11,8 +16,9 @@ void cli_offer(struct atl_buf *out, const char *word, const char *typed)
         atl_buf_printf(out, "%s\n", word);
 }
 
-static void offer_options(const struct cli_command *command, const char *typed, struct atl_buf *out)
+static void offer_options(const struct cli_args *args, const char *typed, struct atl_buf *out)
 {
+    const struct cli_command *command = args->command;
     char option[ATL_FIELD_MAX + 8];
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (const struct atl_field **field = cli_option_fields(command->rpc, &arena);
@@ -28,6 +34,14 @@ static void offer_options(const struct cli_command *command, const char *typed, 
     static const char *const common[] = {"--help", "--host", "--node", "--output", "--no-follow"};
     for (size_t i = 0; i < ATL_COUNT(common); i++)
         cli_offer(out, common[i], typed);
+    static const char *const of_lists[] = {"--columns", "--filter", "--sort", "--status", "--tag", "--type"};
+    for (size_t i = 0; i < ATL_COUNT(of_lists); i++)
+        if (cli_view_has_option(args, of_lists[i] + 2) && cli_command_field(command, of_lists[i] + 2) == NULL)
+            cli_offer(out, of_lists[i], typed);
+    if (cli_takes_guests(args))
+        cli_offer(out, "--tag", typed);
+    if (cli_takes_guests(args) && cli_action_of(args)->deletes)
+        cli_offer(out, "--yes", typed);
 }
 
 static void offer_nouns(const struct cli_commands *commands, const char *typed, struct atl_buf *out)
@@ -38,7 +52,10 @@ static void offer_nouns(const struct cli_commands *commands, const char *typed, 
             cli_offer(out, commands->items[i].noun, typed);
         previous = commands->items[i].noun;
     }
-    static const char *const others[] = {"api", "ct", "vm"};
+    static const char *const others[] = {"api", "ct", "help", "user", "version", "vm"};
+    for (const struct cli_everyday *row = cli_everyday_commands; row->word != NULL; row++)
+        if (row->summary != NULL)
+            cli_offer(out, row->word, typed);
     for (size_t i = 0; i < ATL_COUNT(others); i++)
         cli_offer(out, others[i], typed);
 }
@@ -99,19 +116,40 @@ static bool fill_path_params(const struct atl_rpc *rpc, const struct cli_args *a
     return true;
 }
 
-/* Returns the guest type in a path such as "/nodes/{node}/qemu/{vmid}/status/start", or NULL. */
-static const char *type_of(const struct atl_rpc *rpc, const char *parameter)
+/* Returns true if the candidates are guests, tags, snapshots or images. The contract names the other lists.
+ */
+static bool find_guest_list(const struct cli_commands *commands, const struct cli_args *args,
+                            const char *parameter, struct cli_live *live)
 {
-    static const char *const types[] = {"qemu", "lxc"};
-    for (size_t i = 0; i < ATL_COUNT(types) && strcmp(parameter, "vmid") == 0 && rpc->path != NULL; i++)
-        if (strstr(rpc->path, types[i]) != NULL)
-            return types[i];
-    return NULL;
+    const bool is_tag = strcmp(parameter, "tag") == 0 && cli_command_field(args->command, "tag") == NULL;
+    if (is_tag || strcmp(parameter, "vmid") == 0 || strcmp(parameter, "vms") == 0) {
+        live->rpc = &atl_rpc_cluster_v1_Cluster_ListResources;
+        live->key = is_tag ? "tags" : "vmid";
+        live->other_key = is_tag || args->is_link ? NULL : "name";
+        live->type = cli_wanted_type(args);
+        live->params[live->count++] = (struct atl_param){"type", "vm"};
+    } else if (strcmp(parameter, "snapname") == 0 && cli_args_value(args, "vmid") != NULL) {
+        const struct cli_command *list = cli_commands_find(commands, args->command->noun, "snapshot list");
+        live->rpc = list != NULL && !cli_takes_guests(args) ? list->rpc : NULL;
+        live->key = "name";
+        live->params[live->count++] = (struct atl_param){"vmid", cli_args_value(args, "vmid")};
+    } else if (strcmp(parameter, "image") == 0 && cli_is_launch(args->command->rpc)) {
+        live->rpc = &atl_rpc_image_v1_Catalogue_List;
+        live->key = "id";
+        if (strcmp(args->command->noun, "lxc") == 0)
+            live->params[live->count++] = (struct atl_param){"kind", "ct"};
+        else
+            live->skipped_kind = "ct";
+    }
+    return live->key != NULL;
 }
 
 static void find_list(const struct cli_commands *commands, const struct cli_args *args, const char *parameter,
                       struct cli_live *live)
 {
+    if (find_guest_list(commands, args, parameter, live))
+        return;
+    parameter = atl_text_ends(parameter, "-storage") ? "storage" : parameter;
     for (size_t i = 0; i < commands->count && live->rpc == NULL; i++) {
         const struct atl_rpc *rpc = commands->items[i].rpc;
         const char *const *names = rpc->words != NULL ? rpc->words->names : NULL;
@@ -122,7 +160,6 @@ static void find_list(const struct cli_commands *commands, const struct cli_args
                 continue;
             live->rpc = rpc;
             live->key = key;
-            live->type = type_of(args->command->rpc, parameter);
         }
     }
 }
@@ -131,6 +168,11 @@ static void find_list(const struct cli_commands *commands, const struct cli_args
 static bool is_new(const struct atl_rpc *rpc, const char *positional)
 {
     const struct atl_field *field = atl_message_field(rpc->input, positional);
+    if (cli_is_launch(rpc) || atl_text_begins(rpc->service->name, "atoll.image."))
+        return strcmp(positional, "image") != 0 && strcmp(positional, "storage") != 0 &&
+               rpc->verb == ATL_POST && strcmp(positional, "template") != 0;
+    if (atl_text_is(rpc->path, "/nodes/{node}/vzdump"))
+        return false;
     return rpc->verb == ATL_POST && (field == NULL || (field->flags & ATL_F_PATH) == 0);
 }
 
@@ -141,25 +183,44 @@ static const char *next_positional(const struct cli_args *args, struct atl_arena
     for (size_t i = 0; i < count; i++)
         if (value_of(args, names[i], strlen(names[i])) == NULL)
             return names[i];
-    return NULL;
+    const bool takes_more = cli_takes_guests(args) ||
+                            (!args->is_link && atl_text_is(args->command->rpc->path, "/nodes/{node}/vzdump"));
+    return takes_more ? "vmid" : NULL;
+}
+
+/* Offers the values of the options that are no parameters. */
+static void offer_own_values(const struct cli_args *args, const char *name, const char *typed,
+                             struct atl_arena *arena, struct atl_buf *out)
+{
+    static const char *const forms[] = {"table", "csv", "json", "json-pretty", "yaml"};
+    for (size_t i = 0; i < ATL_COUNT(forms) && strcmp(name, "output") == 0; i++)
+        cli_offer(out, forms[i], typed);
+    if (strcmp(name, "columns") != 0 && strcmp(name, "sort") != 0)
+        return;
+    const int kept = strrchr(typed, ',') != NULL ? (int)(strrchr(typed, ',') - typed) + 1 : 0;
+    for (const char **column = cli_view_all_columns(args, arena); *column != NULL; column++)
+        cli_offer(out, atl_arena_format(arena, "%.*s%s", kept, typed, *column), typed);
 }
 
 static void complete_command(const struct cli_commands *commands, const struct cli_args *args,
                              const char *before, const char *typed, struct atl_arena *arena,
                              struct atl_buf *out, struct cli_live *live)
 {
-    bool follows_option = atl_text_begins(before, "--") && strchr(before, '=') == NULL;
+    before = strcmp(before, "-o") == 0 && !args->is_link ? "--output" : before;
+    bool follows_option = atl_text_begins(before, "--") && strchr(before, '=') == NULL &&
+                          strcmp(before, "--yes") != 0 && !atl_text_begins(before, "--no-");
     const struct atl_field *field = follows_option ? cli_command_field(args->command, before + 2) : NULL;
     if (follows_option && (field == NULL || field->kind != ATL_KIND_BOOL)) {
         for (const char *const *value = field != NULL ? field->values : NULL; value != NULL && *value != NULL;
              value++)
             cli_offer(out, *value, typed);
+        offer_own_values(args, before + 2, typed, arena, out);
         find_list(commands, args, before + 2, live);
         return;
     }
     const char *positional = typed[0] != '-' ? next_positional(args, arena) : NULL;
     if (positional == NULL)
-        offer_options(args->command, typed, out);
+        offer_options(args, typed, out);
     else if (!is_new(args->command->rpc, positional))
         find_list(commands, args, positional, live);
 }
@@ -179,4 +240,6 @@ void cli_complete(const struct cli_commands *commands, int argc, const char *con
         offer_verbs(commands, args, typed, arena, out);
     else
         complete_command(commands, args, argv[argc - 2], typed, arena, out, ret_live);
+    if (args->everyday != NULL && args->command != NULL && ends_with_object(commands, args, arena))
+        find_list(commands, args, "vmid", ret_live); /* "atoll snapshot" takes a verb or a guest */
 }

@@ -49,6 +49,13 @@ const struct cli_command *cli_commands_find(const struct cli_commands *commands,
 const struct cli_command *cli_commands_find_former(const struct cli_commands *commands, const char *noun,
                                                    const char *verb);
 
+/* Returns the command for a verb that ends with a word such as ls, rm or show, or NULL. */
+const struct cli_command *cli_commands_find_synonym(const struct cli_commands *commands, const char *noun,
+                                                    const char *verb, struct atl_arena *arena);
+/* Tries the three functions above, in their order. */
+const struct cli_command *cli_commands_find_any(const struct cli_commands *commands, const char *noun,
+                                                const char *verb, struct atl_arena *arena);
+
 /* Returns the words that may follow the noun and the typed words, which may be NULL. NULL ends the list. */
 const char **cli_commands_next_words(const struct cli_commands *commands, const char *noun, const char *typed,
                                      struct atl_arena *arena);
@@ -92,7 +99,8 @@ enum cli_output {
     CLI_OUTPUT_TABLE,
     CLI_OUTPUT_JSON,
     CLI_OUTPUT_JSON_PRETTY,
-    CLI_OUTPUT_YAML
+    CLI_OUTPUT_YAML,
+    CLI_OUTPUT_CSV
 };
 
 /* The parts of a command that only links such as qm have; see link.h. */
@@ -104,6 +112,23 @@ struct cli_link {
     struct atl_param options[16];
     size_t count;
     uint32_t timeout_s; /* 0: no limit */
+};
+
+struct cli_filter {
+    const char *column;
+    const char *pattern; /* a * matches any text */
+    bool is_negated;
+};
+
+/* The options that select the rows and columns of an answer; see view.h. */
+struct cli_view {
+    const char **columns; /* NULL ends the list; NULL: the default ones */
+    bool has_all_columns;
+    struct cli_filter filters[16];
+    size_t filter_count;
+    const char *sort; /* a column, or NULL */
+    bool is_descending;
+    bool has_no_header;
 };
 
 struct cli_args {
@@ -124,8 +149,15 @@ struct cli_args {
     bool no_follow;
     bool follows; /* `atoll node journal --follow` */
     bool help;
+    bool help_all;
     bool version;
+    struct cli_view view;
+    const char *tag;   /* selects the guests */
+    bool is_confirmed; /* --yes */
     /* the command */
+    const struct cli_everyday *everyday;  /* it has no noun, as in `atoll start`; or NULL */
+    const struct cli_command *ct_command; /* then it replaces `command` if the guest is a container */
+    const char *meant;                    /* the command, if the first argument is a mistyped verb; or NULL */
     const char *noun;
     const char *verb;
     const struct cli_command *command;
@@ -168,6 +200,12 @@ const char *cli_command_summary(const struct cli_command *command);
 void cli_help(const struct cli_commands *commands, const char *noun, const struct cli_command *command,
               struct atl_buf *out);
 
+/* Appends the help that the arguments ask for, wrapped at `width` columns. It is shorter than the above. */
+void cli_help_screen(const struct cli_commands *commands, const struct cli_args *args, size_t width,
+                     struct atl_buf *out);
+/* Appends the help of one option. */
+void cli_help_field(const struct atl_field *field, bool is_required, struct atl_buf *out);
+
 /* Returns a short description of a noun; "" for an unknown noun. */
 const char *cli_noun_summary(const char *noun);
 
@@ -178,7 +216,9 @@ void cli_man(const struct cli_commands *commands, const char *noun, const char *
 struct cli_live {
     const struct atl_rpc *rpc; /* NULL: no call needed; params does not include the node */
     const char *key;           /* key of the candidate in each row */
+    const char *other_key;     /* of a second candidate, or NULL */
     const char *type;          /* only rows of that `type`; NULL: all */
+    const char *skipped_kind;  /* no rows of that `kind`; may be NULL */
     const char *typed;         /* prefix typed so far */
     struct atl_param params[4];
     size_t count;
@@ -200,7 +240,9 @@ struct cli_table_options {
     bool has_no_header;
     bool has_no_border; /* only the tables of box.h have one */
     bool has_plain_numbers;
-    bool has_plain_flags; /* 1 and 0 in place of yes, no and never */
+    bool has_plain_flags;       /* 1 and 0 in place of yes, no and never */
+    const char *const *columns; /* a list shows only these; NULL ends them. NULL: the contract decides */
+    bool keeps_columns;         /* it shows them all in full, also if they are empty or too wide */
 };
 
 /*
@@ -211,6 +253,9 @@ struct cli_table_options {
 ATL_MUST_CHECK enum atl_code cli_table(const char *json, const struct atl_message *message,
                                        const struct cli_table_options *options, struct atl_buf *out,
                                        struct atl_error *err);
+
+/* Returns the type of the rows of a list, or NULL for another answer. */
+const struct atl_message *cli_row_message(const struct atl_message *answer);
 
 /* Appends an answer's JSON data in the format that the options select. Errors: ATL_E_INVALID not JSON. */
 ATL_MUST_CHECK enum atl_code cli_answer_text(const struct cli_args *args, const char *json, bool is_terminal,
@@ -235,6 +280,9 @@ void cli_confirm_pending(const struct cli_args *args, const char *json, struct a
 
 /* Returns a static line that suggests the next step after an error, or NULL. */
 const char *cli_error_hint(const struct atl_error *err, const struct atl_errors *errors);
+
+/* Appends a hint with this id in place of VMID. vmid may be NULL. */
+void cli_fill_hint(const char *hint, const char *vmid, struct atl_buf *out);
 
 /* Returns the exit code that the manual lists for an error. */
 int cli_exit_code(enum atl_code code);

@@ -60,9 +60,15 @@ static const char global_help[] =
     "  --site NAME        run the command at another site\n"
     "  --cacert FILE      certificate authority to trust, for --host (ATOLL_CACERT)\n"
     "  --node NAME        node to run the command on\n"
-    "  --output FORM      table, json, json-pretty or yaml (default: table on a terminal, else json)\n"
+    "  --output FORM      table, csv, json, json-pretty or yaml (default: table on a terminal, else json); "
+    "also -o\n"
+    "  --columns LIST     columns of a list, separated by commas, or all\n"
+    "  --filter TEST      only the rows with COLUMN=VALUE or COLUMN!=VALUE; * matches any text\n"
+    "  --sort COLUMN      sort a list; -COLUMN sorts it in descending order\n"
+    "  --no-header        leave out the names of the columns\n"
     "  --no-follow        print the id of a task and do not wait for it\n"
-    "  --help             show help for atoll, a noun or a command\n\n" TEXT_HELP "\n"
+    "  --help             show help for atoll, a noun or a command\n"
+    "  --help-all         show it with all commands or options\n\n" TEXT_HELP "\n"
     "Exit codes: 0 success, 1 failure, 2 invalid parameters or not implemented,\n"
     "            3 unreachable or timed out, 4 permission denied, 5 not found\n";
 
@@ -193,10 +199,10 @@ static const struct atl_message *property_of(const struct atl_field *field)
     return sub;
 }
 
-static void help_field(const struct atl_field *field, struct atl_buf *out)
+void cli_help_field(const struct atl_field *field, bool is_required, struct atl_buf *out)
 {
     atl_buf_printf(out, "  --%s%s %s%s", field->name, field->flags & ATL_F_NUMBERED ? "N" : "",
-                   kind_text(field), field->flags & ATL_F_REQUIRED ? " (required)" : "");
+                   kind_text(field), is_required ? " (required)" : "");
     help_limits(field, out);
     atl_buf_char(out, '\n');
     if (field->summary != NULL)
@@ -212,7 +218,8 @@ static void help_options(const struct cli_command *command, struct atl_buf *out)
     ATL_BUF_AT_EXIT struct atl_buf options = {0};
     bool reads_text = false;
     for (const struct atl_field **field = cli_option_fields(rpc, &arena); *field != NULL; field++) {
-        help_field(*field, &options);
+        const bool is_chosen = cli_is_launch(rpc) && strcmp((*field)->name, "vmid") == 0; /* by atoll */
+        cli_help_field(*field, ((*field)->flags & ATL_F_REQUIRED) != 0 && !is_chosen, &options);
         reads_text = reads_text || cli_option_reads_text(rpc, *field);
     }
     for (const struct cli_file_option *option = cli_file_options(command); option->name != NULL; option++)

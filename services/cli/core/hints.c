@@ -63,3 +63,10 @@ const char *cli_error_hint(const struct atl_error *err, const struct atl_errors 
         hint = find_parameter_hint(errors->items[i].field, errors->items[i].text);
     return hint;
 }
+
+void cli_fill_hint(const char *hint, const char *vmid, struct atl_buf *out)
+{
+    for (const char *at; vmid != NULL && (at = strstr(hint, "VMID")) != NULL; hint = at + strlen("VMID"))
+        atl_buf_printf(out, "%.*s%s", (int)(at - hint), hint, vmid);
+    atl_buf_text(out, hint);
+}

@@ -67,6 +67,12 @@ void cli_man(const struct cli_commands *commands, const char *noun, const char *
     add_header("atoll", "manages virtual machines and containers on Linux hosts", version, out);
     atl_buf_text(out, ".SH DESCRIPTION\n");
     add_help(commands, NULL, NULL, out);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf screen = {0};
+    cli_help_screen(commands, atl_arena_new(&arena, struct cli_args), 80, &screen);
+    atl_buf_text(out, ".SH EVERYDAY COMMANDS\n.nf\n");
+    add_text(screen.data, out);
+    atl_buf_text(out, ".fi\n");
     atl_buf_text(out,
                  ".SH TASKS\n"
                  "A long operation runs as a task. atoll prints its log, and fails if the task fails.\n"

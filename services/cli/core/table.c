@@ -60,13 +60,17 @@ static void end_line(struct atl_buf *out)
     atl_buf_char(out, '\n');
 }
 
-static size_t rank_of(const struct atl_message *message, const char *name)
+static size_t rank_in(const char *const *columns, const char *name)
 {
-    const char *const *columns = message != NULL ? message->columns : NULL;
     for (size_t i = 0; columns != NULL && columns[i] != NULL; i++)
         if (strcmp(columns[i], name) == 0)
             return i;
     return SIZE_MAX;
+}
+
+static size_t rank_of(const struct atl_message *message, const char *name)
+{
+    return rank_in(message != NULL ? message->columns : NULL, name);
 }
 
 static struct column *column_of(struct table *table, const char *name)
@@ -74,12 +78,14 @@ static struct column *column_of(struct table *table, const char *name)
     for (size_t i = 0; i < table->count; i++)
         if (strcmp(table->columns[i].name, name) == 0)
             return &table->columns[i];
-    if (table->count == COLUMNS_MAX)
+    const char *const *chosen = table->options->columns;
+    const size_t rank = chosen != NULL ? rank_in(chosen, name) : rank_of(table->message, name);
+    if (table->count == COLUMNS_MAX || (chosen != NULL && rank == SIZE_MAX))
         return NULL;
     table->columns[table->count] = (struct column){.name = name,
                                                    .field = cli_answer_field(table->message, name),
                                                    .width = text_width(name),
-                                                   .rank = rank_of(table->message, name),
+                                                   .rank = rank,
                                                    .seen = table->count,
                                                    .right = true,
                                                    .is_numeric = true};
@@ -138,10 +144,11 @@ static size_t width_of(const struct table *table, size_t count)
     return used;
 }
 
-/* The first column is never truncated, because people copy ids from it. */
+/* The first column is never truncated, because people copy ids from it. Nor is an address. */
 static bool may_be_cut(const struct table *table, const struct column *column)
 {
-    return column != table->columns && !column->is_numeric && column->width > CUT_MIN;
+    return column != table->columns && !column->is_numeric && column->width > CUT_MIN &&
+           (table->options->columns == NULL || strcmp(column->name, "ip") != 0);
 }
 
 static struct column *find_widest_column(struct table *table, size_t count)
@@ -249,7 +256,10 @@ static void print_plain(const struct table *table, json_object *list, struct atl
 /* Notes that output was omitted, and how to get all of it. */
 static void print_omission_note(const struct table *table, struct atl_buf *out)
 {
-    if (table->hidden > 0)
+    if (table->hidden > 0 && table->options->columns != NULL)
+        atl_buf_printf(out, "(%zu more column%s: --columns all)\n", table->hidden,
+                       table->hidden == 1 ? "" : "s");
+    else if (table->hidden > 0)
         atl_buf_printf(out, "(%zu more column%s%s: --output json)\n", table->hidden,
                        table->hidden == 1 ? "" : "s", table->is_truncated ? ", and full texts" : "");
     else if (table->is_truncated)
@@ -328,10 +338,12 @@ static void print_list(json_object *list, const struct atl_message *message,
 {
     struct table table = {.options = options, .message = message};
     size_t rows = json_object_array_length(list);
-    if (message != NULL && message->plain) {
+    if (message != NULL && message->plain && options->columns == NULL) {
         print_plain(&table, list, out);
         return;
     }
+    for (size_t i = 0; options->keeps_columns && rows > 0 && options->columns[i] != NULL; i++)
+        (void)column_of(&table, options->columns[i]);
     for (size_t i = 0; i < rows; i++) {
         json_object *row = json_object_array_get_idx(list, i);
         if (!json_object_is_type(row, json_type_object)) {
@@ -344,11 +356,12 @@ static void print_list(json_object *list, const struct atl_message *message,
         mark_failed_tasks(row);
         measure_row(&table, row);
     }
-    remove_empty_columns(&table);
+    if (!options->keeps_columns)
+        remove_empty_columns(&table);
     if (table.count == 0)
         return;
     qsort(table.columns, table.count, sizeof table.columns[0], by_rank);
-    fit_columns(&table, options->width);
+    fit_columns(&table, options->keeps_columns ? 0 : options->width);
     if (cuts_remedy(&table)) {
         print_paragraphs(&table, list, out);
         return;
@@ -357,7 +370,8 @@ static void print_list(json_object *list, const struct atl_message *message,
         print_row(&table, NULL, out);
     for (size_t i = 0; i < rows; i++)
         print_row(&table, json_object_array_get_idx(list, i), out);
-    print_omission_note(&table, out);
+    if (!options->has_no_header || options->columns == NULL)
+        print_omission_note(&table, out);
 }
 
 /* --- objects: one line per value, with names such as "memory.total" for nested values --- */
@@ -542,6 +556,11 @@ static const struct atl_field *only_field(const struct atl_message *message)
         if (message->style == ATL_STYLE_VALUE || (message->fields[i].flags & ATL_F_REPEATED))
             return &message->fields[i];
     return NULL;
+}
+
+const struct atl_message *cli_row_message(const struct atl_message *answer)
+{
+    return answer->style == ATL_STYLE_LIST && only_field(answer) != NULL ? only_field(answer)->sub : NULL;
 }
 
 enum atl_code cli_table(const char *json, const struct atl_message *message,

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/view.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
@@ -11,7 +12,7 @@ const struct atl_field *cli_answer_field(const struct atl_message *message, cons
     static const struct atl_field a_time = {.name = "time", .kind = ATL_KIND_INT, .unit = ATL_UNIT_TIME};
     static const char *const times[] = {"timestamp", "time", "since", "expire"};
     if (message != NULL)
-        return atl_message_field(message, name);
+        return atl_message_field(message, name) ?: cli_view_added_field(message, name);
     for (size_t i = 0; i < ATL_COUNT(times); i++)
         if (strcmp(times[i], name) == 0)
             return &a_time;

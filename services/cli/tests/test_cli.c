@@ -80,7 +80,7 @@ static void a_verb_may_be_two_words_and_its_first_word_lists_the_choices(void **
     assert_string_equal(f->args.command->verb, "rule create");
     assert_atl_ok(PARSE(f, "ha", "disarm", "freeze"), &f->err);
     assert_string_equal(param(f, "resource-mode"), "freeze");
-    assert_int_equal(PARSE(f, "ha", "rule", "--help"), ATL_E_INVALID);
+    assert_int_equal(PARSE(f, "ha", "rule"), ATL_E_INVALID);
     assert_non_null(
         strstr(f->err.text, "'atoll ha rule' must be followed by one of: list, create, show, set, delete"));
     assert_int_equal(PARSE(f, "vm", "rule"), ATL_E_INVALID);
@@ -158,7 +158,7 @@ static void a_missing_id_is_reported(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(PARSE(f, "qemu", "start"), ATL_E_INVALID);
-    assert_string_equal(f->err.text, "vmid is missing; see atoll qemu start --help");
+    assert_string_equal(f->err.text, "the guest is missing; see atoll qemu start --help");
 }
 
 static void a_secret_on_the_command_line_is_refused(void **state)

@@ -153,8 +153,8 @@ static void only_links_accept_unambiguous_prefixes(void **state)
         {"qm set 100 --cpul 1 --ipc x", "option --ipc is ambiguous: --ipconfigN"},
         {"qm set 100 --ciu x", "option --ciu is ambiguous: --ciupgrade, --ciuser"},
         {"atoll fleet set web --memory 64", "unknown option --memory; use atoll fleet update for it"},
-        {"atoll vm set 100 --mem 64", "unknown option --mem; see atoll qemu set --help"},
-        {"atoll vm set 100 --noheader", "unknown option --noheader; see atoll qemu set --help"},
+        {"atoll vm set 100 --mem 64", "unknown option --mem; did you mean --memory?"},
+        {"atoll vm set 100 --noheader", "unknown option --noheader; see atoll vm set --help"},
     };
     check_lines(cases, ATL_COUNT(cases));
 }

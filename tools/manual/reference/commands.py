@@ -76,9 +76,11 @@ def links_page(facts: Facts) -> str:
 
 def overview(facts: Facts) -> str:
     usage, general, exit_codes = man_pages.read_general_help(facts.man_pages)
+    everyday = man_pages.help_texts(facts.man_pages["atoll"])[1].partition("\n\n")[2]
     nouns = [[markup.link(f"atoll {noun.name}", COMMANDS, page_of(noun)), markup.text(noun.summary)] for noun in facts.nouns]
     return markup.blocks(
-        INTRODUCTION, f"```\n{usage}\n```", "## Nouns", markup.table(["noun", "subject"], nouns),
+        INTRODUCTION, f"```\n{usage}\n```", "## Everyday commands", f"```\n{everyday}```", "## Nouns",
+        markup.table(["noun", "subject"], nouns),
         f"{markup.link('qm, pct and other links', COMMANDS, LINKS)} run these commands under other names.",
         "## Options for every command", markup.table(["option", "effect"], ([code(a), markup.text(b)] for a, b in general)),
         "## Exit codes", markup.table(["code", "meaning"], exit_codes))

@@ -1,0 +1,155 @@
+/* The commands without a noun, and the commands that take several guests. */
+#include "core/everyday.h"
+
+#include "atoll/backup/v1/inventory.atl.h"
+#include "atoll/cluster/v1/cluster.atl.h"
+#include "pure/text.h"
+
+const struct cli_everyday cli_everyday_commands[] = {
+    {"list", NULL, "[TEXT]", "Lists the virtual machines and containers, or those with TEXT in their name.",
+     "list --status running --tag prod\nlist --columns name,ip --no-header\nlist --sort -mem -o csv"},
+    {.word = "ls"},
+    {"start", "vm", "GUEST...", "Starts guests.", "start web db\nstart --tag prod"},
+    {"shutdown", "vm", "GUEST...", "Shuts guests down cleanly.", "shutdown web --timeout 60"},
+    {"stop", "vm", "GUEST...",
+     "Stops guests at once, like pulling the plug. 'atoll shutdown' stops them cleanly.", "stop web 102"},
+    {"reboot", "vm", "GUEST...", "Shuts guests down and starts them again, with their pending changes.",
+     "reboot web"},
+    {.word = "restart"},
+    {"suspend", "vm", "GUEST...", "Pauses guests.", "suspend web"},
+    {"resume", "vm", "GUEST...", "Resumes paused guests.", "resume web"},
+    {"delete", "vm", "GUEST...",
+     "Deletes stopped guests with their disks. 'atoll bin list' shows those that can be brought back.",
+     "delete web --preview\ndelete --tag test --yes"},
+    {.word = "rm"},
+    {"shell", "vm", "GUEST", "Opens a root shell in a container, or the serial console of a virtual machine.",
+     "shell web"},
+    {"console", "vm", "GUEST", "Opens the text console of a guest. Ctrl+] leaves it.", "console web"},
+    {"exec", "ct", "GUEST -- PROGRAM...", "Runs a program in a container.", "exec web -- df -h"},
+    {"snapshot", "vm", "GUEST... [NAME]",
+     "Takes a snapshot of guests. Without a name, it is named after the time.",
+     "snapshot web before-upgrade\nsnapshot --tag prod before-upgrade\nsnapshot list web\n"
+     "snapshot rollback web before-upgrade\nsnapshot delete web before-upgrade"},
+    {"status", "vm", "GUEST", "Shows the state and resource usage of a guest.", "status web"},
+    {.word = "info"},
+    {"show", "vm", "GUEST", "Shows the configuration of a guest.", "show web"},
+    {.word = "config"},
+    {"set", "vm", "GUEST", "Changes the configuration of a guest.",
+     "set web --memory 2048 --cores 2\nset web --tags prod,shop --onboot 1"},
+    {"clone", "vm", "GUEST", "Copies a guest or a template.", "clone web --newid 120"},
+    {"migrate", "vm", "GUEST", "Moves a guest to another node.", "migrate web --target n2"},
+    {0},
+};
+
+const struct cli_everyday *cli_everyday_find(const char *word)
+{
+    const struct cli_everyday *found = NULL;
+    for (const struct cli_everyday *row = cli_everyday_commands; row->word != NULL; row++) {
+        found = row->summary != NULL ? row : found;
+        if (strcmp(row->word, word) == 0)
+            return found;
+    }
+    return NULL;
+}
+
+static const struct cli_shortcut only_guests = {.params = {{"type", "vm"}}, .count = 1};
+
+const struct cli_command *cli_guest_list_command(struct atl_arena *arena)
+{
+    struct cli_command *command = atl_arena_new(arena, struct cli_command);
+    *command = (struct cli_command){.rpc = &atl_rpc_cluster_v1_Cluster_ListResources,
+                                    .noun = "cluster",
+                                    .verb = "resource list",
+                                    .shortcut = &only_guests};
+    return command;
+}
+
+bool cli_lists_guests(const struct cli_args *args)
+{
+    return args->command != NULL && args->command->shortcut == &only_guests;
+}
+
+static bool is_own_command(const struct cli_args *args)
+{
+    return args->command != NULL && !args->is_link && !atl_text_is(args->noun, "api");
+}
+
+bool cli_lists_backups(const struct cli_args *args)
+{
+    return is_own_command(args) && args->command->rpc->service == &atl_svc_backup_v1_Inventory;
+}
+
+const struct cli_action *cli_action_of(const struct cli_args *args)
+{
+    static const struct cli_action actions[] = {
+        {.verb = "start", .done = "was started", .status = "running"},
+        {.verb = "stop", .done = "was stopped", .status = "stopped"},
+        {.verb = "shutdown", .done = "was shut down", .status = "stopped"},
+        {.verb = "reboot", .done = "was restarted"},
+        {.verb = "suspend", .done = "was suspended"},
+        {.verb = "resume", .done = "was resumed"},
+        {.verb = "snapshot create", .done = "has the new snapshot"},
+        {.verb = "delete", .done = "was deleted", .deletes = true},
+    };
+    if (!is_own_command(args) ||
+        (strcmp(args->command->noun, "qemu") != 0 && strcmp(args->command->noun, "lxc") != 0))
+        return NULL;
+    for (size_t i = 0; i < ATL_COUNT(actions); i++)
+        if (strcmp(actions[i].verb, args->command->verb) == 0)
+            return &actions[i];
+    return NULL;
+}
+
+bool cli_takes_guests(const struct cli_args *args)
+{
+    return cli_action_of(args) != NULL;
+}
+
+static size_t count_guests(const struct cli_args *args)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < args->count; i++)
+        count += strcmp(args->params[i].name, "vmid") == 0;
+    return count;
+}
+
+bool cli_is_batch(const struct cli_args *args)
+{
+    return cli_takes_guests(args) && (args->everyday != NULL || args->tag != NULL || count_guests(args) > 1);
+}
+
+bool cli_is_id(const char *word)
+{
+    return word[0] != '\0' && word[strspn(word, "0123456789")] == '\0';
+}
+
+static void take_snapshot_name(struct cli_args *args)
+{
+    struct atl_param *last = NULL;
+    for (size_t i = 0; i < args->count; i++)
+        if (strcmp(args->params[i].name, "vmid") == 0)
+            last = &args->params[i];
+    if (last != NULL && !cli_is_id(last->value) && (count_guests(args) > 1 || args->tag != NULL))
+        last->name = "snapname";
+}
+
+enum atl_code cli_guests_finish(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
+{
+    if (cli_command_field(args->command, "snapname") != NULL && cli_args_value(args, "snapname") == NULL)
+        take_snapshot_name(args);
+    if (args->tag != NULL && count_guests(args) > 0)
+        return atl_fail(err, ATL_E_INVALID, "tag", "give either guests or --tag, not both");
+    if (args->tag == NULL && count_guests(args) == 0)
+        return atl_fail(err, ATL_E_INVALID, "vmid", "the guest is missing; see atoll %s --help",
+                        cli_typed_words(args, arena));
+    return ATL_OK;
+}
+
+const char *cli_typed_words(const struct cli_args *args, struct atl_arena *arena)
+{
+    if (args->everyday != NULL)
+        return args->verb;
+    return is_own_command(args) && args->verb != NULL
+               ? atl_arena_format(arena, "%s %s", args->noun, args->verb)
+               : atl_arena_format(arena, "%s %s", args->command->noun, args->command->verb);
+}
