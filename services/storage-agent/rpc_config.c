@@ -15,6 +15,7 @@
 #include "storage.h"
 #include "task/preview.h"
 #include "tool/features.h"
+#include "tree/bin.h"
 #include "tree/collection.h"
 #include "worker/worker.h"
 
@@ -445,6 +446,25 @@ static ProtobufCMessage *preview_storage_removal(struct storage_job *job,
     return &atl_preview_answer(&preview)->base;
 }
 
+/* The warning also accompanies a refusal and a preview. */
+static void warn_of_bin(struct storage_job *job, const char *storage)
+{
+    const struct atl_bin bin = atl_bin_from_cache(job->agent->tree_cache, &job->arena);
+    size_t count = 0;
+    for (size_t i = 0; i < bin.count; i++) {
+        const Atoll__Bin__V1__Record *record = bin.items[i].record;
+        bool is_here = false;
+        for (size_t k = 0; k < record->n_volume; k++)
+            is_here |= atl_text_is(atl_bin_storage_of(record->volume[k], &job->arena), storage);
+        count += is_here;
+    }
+    if (count > 0)
+        atl_request_warn(job->request,
+                         "%zu %s of the bin %s volumes on storage '%s', and cannot come back without it; see "
+                         "'atoll bin list'",
+                         count, count == 1 ? "entry" : "entries", count == 1 ? "has" : "have", storage);
+}
+
 void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request,
                         const Atoll__Storage__V1__DeleteRequest *in)
 {
@@ -459,6 +479,8 @@ void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request
         change->removes_storage = true;
         job->extra = change;
     }
+    if (storage != NULL)
+        warn_of_bin(job, storage->id);
     if (atl_request_is_preview(request))
         job->output = storage != NULL ? preview_storage_removal(job, storage)
                                       : &pb_preview_preview_new(&job->arena)->base;

@@ -253,7 +253,7 @@ class Guests(BinCase):
         self.make_vm(100, f"gone:{TINY}", pool="gone")
         self.delete("qemu", 100)
         self.rest.delete("/pools/gone")
-        self.rest.delete("/storage/gone")
+        self.assertIn("1 entry of the bin has volumes on storage 'gone'", self.env.atoll("storage", "delete", "gone").stderr)
         with self.assertRaisesRegex(TaskError, "storage 'gone' does not exist"):
             self.restore(100)
         self.assertEqual((self.ids(), self.rest.get(self.env.path("qemu"))), ([100], []))
