@@ -96,7 +96,7 @@ static void a_refusal_says_what_to_type(void **state)
         {"start web --tag prod", "give either guests or --tag, not both"},
         {"stop web cache --keepActive",
          "--keepActive is only for virtual machines, not for container 201 (cache)"},
-        {"sart web", "unknown command 'sart'; did you mean 'atoll start'?"},
+        {"stxrt web", "unknown command 'stxrt'; did you mean 'atoll start'?"},
         {"vm lst", "unknown command 'atoll vm lst'; did you mean 'atoll vm list'?"},
         {"ha rule creaxe", "unknown command 'atoll ha rule creaxe'; did you mean 'atoll ha rule create'?"},
         {"snapshot lst web", "there is no guest 'lst'; did you mean 'atoll snapshot list'?"},
