@@ -114,6 +114,7 @@ static const struct preview_wording item_wordings[] = {
     {"content-stays", "the content of $n stays where it is"},
     {"disk-unreachable", "guest $g can no longer reach its disk $n ($v)"},
     {"backup-store", "backup store $n is no longer served"},
+    {"store-snapshot", "snapshot $n of the backup store"},
     {"sync-job", "sync job $n is removed"},
     {"device-content", "$b on $n"},
     {"device-wiped", "disk $n is wiped"},

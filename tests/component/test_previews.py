@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import support_path  # noqa: F401
+from support.backup_store import StoreClient
 from support.cases import NodeCase, Row, add_user, finish_task
 from support.deploy import guests
 from support.paths import BUILD
@@ -37,7 +38,7 @@ def thing_of(item: Row) -> Thing | None:
     code = item["code"].removeprefix("site-") if item["code"] != "site-volume" else ""
     if code in ("disk", "volume", "backup", "cloud-init"):
         return "volume", item["volid"]
-    if code in LISTS:
+    if code in LISTS or code == "store-snapshot":
         return code, item["name"]
     if code in ("replica", "replica-stays"):
         return "replication", item["vmid"]
@@ -102,6 +103,8 @@ class PreviewCase(NodeCase):
     def things(self) -> set[Thing]:
         found: set[Thing] = {("volume", volid) for storage in ("one", "saved") for volid in self.volumes(storage)}
         found |= {(code, row[key]) for code, (path, key) in LISTS.items() for row in self.rest.get(path)}
+        found |= {("store-snapshot", row["snapshot"]) for store in self.rest.get(self.env.path("backup-stores"))
+                  for row in self.rest.get(self.env.path("backup-stores", store["store"], "snapshots"))}
         found |= {("replication", row["guest"]) for row in self.rest.get("/cluster/replication")}
         found |= {("guest", row["vmid"]) for row in self.rest.get("/cluster/resources", type="vm") if row["node"] == "gone"}
         for kind in ("qemu", "lxc"):
@@ -223,6 +226,14 @@ class Generated(PreviewCase):
     def case_datastore_delete(self, _: str) -> Row:
         self.task("backup-stores", store="vault", path=f"{self.env.node.state_dir}/vault")
         return {"store": "vault"}
+
+    def case_deletesnapshots(self, _: str) -> Row:
+        self.task("backup-stores", store="shelf", path=f"{self.env.node.state_dir}/shelf")
+        self.addCleanup(self.rest.delete, self.env.path("backup-stores", "shelf"))
+        client = StoreClient(self.env.node.address, 8007, "shelf", *self.env.token.split("="))
+        for name, when in (("1", 1000), ("1", 2000), ("10", 1000)):
+            client.back_up(name, when, bytes(4096))
+        return {"store": "shelf", "group": "vm/1"}
 
     def case_deletejob(self, _: str) -> Row:
         """A single node has no valid target, so the job enters the file directly."""

@@ -151,7 +151,8 @@ class Minio(s3_cases.ProviderCases):
         site, place = self.site, f"/node/{self.site.env.name}/backup-stores"
         self.provider.api.create_bucket(Bucket="paged", ObjectLockEnabledForBucket=True)
         site.create("paged-disk")
-        site.client("paged-disk").back_up("100", int(time.time()), disk_of(1))
+        for name, when in (("100", int(time.time())), ("7", DAY)):
+            site.client("paged-disk").back_up(name, when, disk_of(1))
         page = Browser(site.env.node.url)
         self.addCleanup(page.quit)
 
@@ -181,6 +182,12 @@ class Minio(s3_cases.ProviderCases):
         site.sync("paged")
         page.go(f"{place}?store=paged")
         page.find("th", "Locked until")
+        page.press("Actions for vm/7/1970-01-02T00:00:00Z")
+        page.press("Delete the group")
+        page.find("dialog li", "Snapshot vm/7/1970")
+        page.fill("dialog input[autocomplete]", "vm/7")
+        page.press("Delete", "dialog")
+        page.gone("td", "vm/7/")
         page.go(f"{place}?action=bucket")
         page.click('[name=read-only][value="1"]')
         add("s3-reader", {"backend.bucket": "paged", "store": "seen", "store-prefix": "paged",

@@ -235,6 +235,27 @@ class ProviderCases(unittest.TestCase):
         with self.fails("needs a bucket with versions"):
             site.attach("timeless", "plain", point_in_time="2026-01-31T11:00:00Z")
 
+    def test_a_deletion_takes_only_what_it_names_and_no_locked_snapshot(self) -> None:
+        site, now = self.site, int(time.time())
+        source = site.pair("paid", lock_mode="compliance", lock_days=1)
+        for seed, (name, when) in enumerate((("1", DAY), ("1", 2 * DAY), ("10", 3 * DAY), ("10", now))):
+            source.back_up(name, when, disk_of(seed))
+        site.sync("paid")
+        path, paths = site.path("paid", "snapshots"), site.snapshots("paid", "snapshot")
+        self.assertIn("is locked until", site.rest.delete(path, group="vm/10", preview=1)["refusals"][0]["text"])
+        self.assertEqual([item["name"] for item in site.rest.delete(path, group="vm/1", preview=1)["lost"]], paths[1::-1])
+        site.attach("paid-view", "paid")
+        for cause, store, params in (("is locked until", "paid", {"group": "vm/10"}), ("has no group", "paid", {"group": "vm"}),
+                                     ("either snapshot or group", "paid", {}),
+                                     ("only for reading", "paid-view", {"group": "vm/1"})):
+            with self.fails(cause):
+                site.finish(site.rest.delete(site.path(store, "snapshots"), **params))
+        site.env.atoll("datastore", "snapshot", "delete", "paid", "--group", "vm/1")
+        site.finish(site.rest.delete(path, snapshot=paths[2]))
+        site.task("paid", "gc")
+        site.refresh("paid-view")
+        self.assertEqual((site.snapshots("paid-view", "time"), len(self.provider.versions("paid", ".chunks"))), ([now], 1))
+
     def test_a_sync_that_the_provider_refuses_warns_and_notifies(self) -> None:
         site, rest = self.site, self.site.rest
         site.pair("refused").back_up("100", 86400, disk_of(1))

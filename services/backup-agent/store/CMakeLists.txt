@@ -1,6 +1,6 @@
 find_package(Threads REQUIRED)
 
-atl_core(backup_store_core ../core/store/filter.c ../core/store/marks.c ../core/store/request.c
+atl_core(backup_store_core ../core/store/deletion.c ../core/store/filter.c ../core/store/marks.c ../core/store/request.c
   ../core/store/rights.c ../core/store/settings.c ../core/store/sync_plan.c ../core/store/sync_request.c
   ../core/store/upload.c ../core/s3/answer.c ../core/s3/layout.c ../core/s3/ledger.c ../core/s3/rules.c ../core/s3/sign.c
   LIBS atl_import_format atl_pbs_format atl_http_core atl_identity)
@@ -19,7 +19,7 @@ atl_service(backup-store helper/main.c helper/query.c helper/task.c helper/task_
   server/access.c server/call.c server/connection.c server/dispatch.c server/exchange.c server/guard.c
   server/rest.c server/rest_files.c server/rest_groups.c server/rest_jobs.c server/rest_snapshots.c server/rest_status.c
   server/session.c sync/copy.c sync/sync.c
-  s3/client.c s3/driver.c s3/mirror.c s3/probe.c s3/remove.c s3/sync.c s3/task.c s3/upload.c
+  s3/client.c s3/delete.c s3/driver.c s3/mirror.c s3/probe.c s3/remove.c s3/sync.c s3/task.c s3/upload.c
   LIBS backup_store_data backup_browse atl_pbs atl_import atl_http_client atl_http_server)
 add_dependencies(atoll-backup-agent atoll-backup-store)
 add_subdirectory(tests)

@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include "atoll/datastore/v1/datastore.msg.h"
+#include "core/store/deletion.h"
 #include "io/process.h"
 #include "pure/codec.h"
+#include "pure/preview.h"
 #include "store/stores.h"
 
 #define USAGE_TIMEOUT     (15 * ATL_SECOND)
@@ -20,6 +22,7 @@ struct backup_query { /* lives as long as the request */
     struct atl_request *request;
     struct atl_process *process;
     Atoll__Datastore__V1__ListReply list; /* the stores to measure; empty for other queries */
+    const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion; /* the request is its preview; or NULL */
     bool asks_provider;
 };
 
@@ -46,11 +49,30 @@ static void reply_usage(struct backup_query *query, const Atoll__Datastore__V1__
     atl_request_reply(query->request, reply);
 }
 
+static void reply_with_deletion(struct backup_query *query, const Atoll__Datastore__V1__SnapshotsReply *all)
+{
+    struct atl_preview preview = {.arena = atl_request_arena(query->request)};
+    struct atl_error error = {0};
+    if (backup_deletion_judge(query->deletion, all, atl_clock_wall_seconds(), &error) != ATL_OK) {
+        atl_request_fail(query->request, &error, NULL);
+        return;
+    }
+    for (size_t i = 0; i < all->n_entry; i++)
+        if (backup_deletion_names(query->deletion, all->entry[i]->snapshot ?: ""))
+            atl_preview_add_removed(&preview, (struct atl_preview_item){.code = "store-snapshot",
+                                                                        .name = all->entry[i]->snapshot,
+                                                                        .size_bytes = all->entry[i]->size,
+                                                                        .time = all->entry[i]->time});
+    atl_request_reply(query->request, &atl_preview_answer(&preview)->base);
+}
+
 static void finish_query(struct backup_query *query, const ProtobufCMessage *output,
                          const struct atl_error *error)
 {
     if (query->list.n_entry > 0)
         reply_usage(query, (const void *)output, error);
+    else if (output != NULL && query->deletion != NULL)
+        reply_with_deletion(query, (const void *)output);
     else if (output != NULL)
         atl_request_reply(query->request, output);
     else
@@ -68,6 +90,8 @@ static void on_query_end(const struct atl_process_end *end, void *user)
         query->list.n_entry > 0 ? &atl_msg_datastore_v1_ListReply : atl_request_rpc(query->request)->output;
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
+    if (query->deletion != NULL)
+        table = &atl_msg_datastore_v1_SnapshotsReply;
     if (end->exit_status == 0 && !end->truncated)
         output = atl_unpack(table, end->output, end->output_size, atl_request_arena(query->request));
     if (query->asks_provider && end->timed_out)
@@ -116,6 +140,16 @@ void backup_query_provider(struct backup_stores *stores, struct atl_request *req
     struct backup_query *query = new_query(stores, request);
     query->asks_provider = true;
     start_query(query, argv, PROVIDER_TIMEOUT);
+}
+
+void backup_query_deletion(struct backup_stores *stores, struct atl_request *request,
+                           const Atoll__Datastore__V1__Store *store,
+                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion)
+{
+    struct backup_query *query = new_query(stores, request);
+    query->deletion = deletion;
+    start_query(query, (const char *const[]){stores->program, "snapshots", store->path, NULL},
+                SNAPSHOTS_TIMEOUT);
 }
 
 /* `only` NULL: all stores that the user may see. */

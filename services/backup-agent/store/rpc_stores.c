@@ -4,6 +4,7 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
 #include "bus/handlers.h"
+#include "core/store/deletion.h"
 #include "pure/retention.h"
 #include "store/stores.h"
 #include "task/preview.h"
@@ -179,6 +180,25 @@ static void handle_prune(struct backup_stores *stores, struct atl_request *reque
     start_job(stores, request, params.store, &job);
 }
 
+static void handle_delete_snapshots(struct backup_stores *stores, struct atl_request *request,
+                                    const Atoll__Datastore__V1__DeleteSnapshotsRequest *in)
+{
+    Atoll__Datastore__V1__DeleteSnapshotsRequest params = *in;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    struct atl_error error = {0};
+    job.deletion = &params;
+    job.store = backup_stores_need(stores->file, request, params.store);
+    if (job.store == NULL)
+        return;
+    if (backup_deletion_check(in, &error) != ATL_OK ||
+        backup_s3_check_job(stores->file, &job, &error) != ATL_OK)
+        atl_request_fail(request, &error, NULL);
+    else if (atl_request_is_preview(request))
+        backup_query_deletion(stores, request, job.store, in);
+    else
+        backup_job_reply(stores, request, atl_task_owner(request), &job);
+}
+
 static enum atl_code handle_change_owner(struct backup_stores *stores, struct atl_request *request,
                                          const Atoll__Datastore__V1__ChangeOwnerRequest *in,
                                          struct atl_error *err)
@@ -218,6 +238,7 @@ ATL_HANDLERS(datastore_v1_Datastores, struct backup_stores, .List = backup_handl
              .Get = backup_handle_get_store, .ListSnapshots = backup_handle_list_snapshots,
              .Create = handle_create, .Connect = handle_connect, .Update = handle_update,
              .Delete = handle_delete, .DeletePreview = handle_delete, .Collect = handle_collect,
+             .DeleteSnapshots = handle_delete_snapshots, .DeleteSnapshotsPreview = handle_delete_snapshots,
              .Verify = handle_verify, .Prune = handle_prune, .Refresh = handle_refresh,
              .CreateBucketSync = backup_handle_create_bucket_sync, .ChangeOwner_try = handle_change_owner,
              .ListSyncs = backup_handle_list_syncs, .CreateSync = backup_handle_create_sync,

@@ -42,6 +42,8 @@ static const char *type_of(const Atoll__Datastore__V1__Job *job)
         return BACKUP_TASK_SYNC;
     if (job->refresh)
         return BACKUP_TASK_REFRESH;
+    if (job->deletion != NULL)
+        return BACKUP_TASK_DELETE;
     if (job->move != NULL)
         return BACKUP_TASK_MOVE;
     if (job->change_owner != NULL)
@@ -55,7 +57,7 @@ static const char *type_of(const Atoll__Datastore__V1__Job *job)
 static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const Atoll__Datastore__V1__Job *job)
 {
     Atoll__Datastore__V1__Store *store = backup_find_store(file, job->store->store);
-    if (job->move != NULL || job->change_owner != NULL || job->remote_store != NULL)
+    if (job->move != NULL || job->change_owner != NULL || job->deletion != NULL || job->remote_store != NULL)
         return (struct run){0};
     if (job->sync != NULL) {
         Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store->store, job->sync->id);

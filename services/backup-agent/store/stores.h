@@ -112,6 +112,10 @@ ATL_MUST_CHECK enum atl_code backup_check_remote(const struct backup_stores *sto
 /* Answers with the abilities of a bucket or, for NULL, with the buckets of the endpoint. */
 void backup_query_provider(struct backup_stores *stores, struct atl_request *request, const char *endpoint,
                            const char *bucket, const char *prefix);
+/* Answers the preview of a deletion. `deletion` lives as long as the request. */
+void backup_query_deletion(struct backup_stores *stores, struct atl_request *request,
+                           const Atoll__Datastore__V1__Store *store,
+                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion);
 void backup_queries_done(struct backup_stores *stores);
 
 #endif

@@ -80,6 +80,8 @@ enum atl_code backup_run_task(struct atl_task *task, struct atl_error *err)
     ATL_TRY(backup_store_init(&store, job->store->path, err));
     if (job->sync != NULL)
         return run_sync(&work, job, &arena, err);
+    if (job->deletion != NULL)
+        return backup_delete_snapshots(&work, job->deletion, err);
     if (job->move != NULL)
         return backup_move_for_job(&work, job->move, err);
     if (job->change_owner != NULL)

@@ -24,6 +24,11 @@ void backup_ledger_file_done(struct backup_ledger_file *file);
 /* Returns the end of the snapshot's lock, or 0. */
 int64_t backup_ledger_file_find_lock(const struct backup_ledger_file *file, const struct backup_ref *ref);
 
+/* Deletes the snapshots of a request in any store, or none. Errors: those of backup_deletion_judge(). */
+ATL_MUST_CHECK enum atl_code backup_delete_snapshots(
+    const struct backup_work *work, const Atoll__Datastore__V1__DeleteSnapshotsRequest *request,
+    struct atl_error *err);
+
 /* Answers ListBuckets if `bucket` is NULL, and otherwise CheckEndpoint. */
 struct backup_s3_query {
     const char *state_dir, *endpoint, *bucket, *prefix;
@@ -40,7 +45,7 @@ ATL_MUST_CHECK enum atl_code backup_s3_answer_query(const struct backup_s3_query
 ATL_MUST_CHECK enum atl_code backup_bucket_create(struct atl_task *task, const Atoll__Datastore__V1__Job *job,
                                                   struct atl_error *err);
 
-/* Runs a refresh, verification, prune or collection of a store in a bucket, or a sync to one. */
+/* Runs a refresh, verification, prune, deletion or collection of a store in a bucket, or a sync to one. */
 ATL_MUST_CHECK enum atl_code backup_bucket_run(struct atl_task *task, const Atoll__Datastore__V1__Job *job,
                                                struct atl_error *err);
 

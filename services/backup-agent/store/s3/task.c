@@ -226,7 +226,8 @@ enum atl_code backup_bucket_create(struct atl_task *task, const Atoll__Datastore
 static enum atl_code do_job(struct backup_bucket *bucket, const Atoll__Datastore__V1__Job *job,
                             struct atl_error *err)
 {
-    const bool collects = !job->refresh && job->sync == NULL && job->verify == NULL && job->prune == NULL;
+    const bool collects = !job->refresh && job->sync == NULL && job->verify == NULL && job->prune == NULL &&
+                          job->deletion == NULL;
     if (!job->refresh && job->verify == NULL)
         ATL_TRY(backup_bucket_check_owner(bucket, err));
     ATL_TRY(backup_bucket_refresh(bucket, err));
@@ -234,6 +235,8 @@ static enum atl_code do_job(struct backup_bucket *bucket, const Atoll__Datastore
         (void)unlink(bucket->store.garbage_marker);
         return backup_bucket_collect(bucket, err);
     }
+    if (job->deletion != NULL)
+        return backup_delete_snapshots(&bucket->work, job->deletion, err);
     if (job->sync != NULL)
         return backup_bucket_sync(bucket, job, err);
     if (job->verify != NULL)

@@ -3,6 +3,7 @@
 
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
+#include "core/store/deletion.h"
 #include "core/store/filter.h"
 #include "core/store/marks.h"
 #include "core/store/rights.h"
@@ -207,6 +208,33 @@ static void a_pull_keeps_all_filters_and_converts_its_rate(void **state)
     assert_string_equal(sync->settings->remote_ns, "/");
 }
 
+static enum atl_code judge_deletion(const char *group, int64_t now)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char *const paths[] = {"vm/1/old", "vm/1/locked", "vm/10/protected", "ns/vm/ct/2/old"};
+    Atoll__Datastore__V1__DeleteSnapshotsRequest request = pb_datastore_delete_snapshots_request();
+    Atoll__Datastore__V1__SnapshotsReply all = pb_datastore_snapshots_reply();
+    for (size_t i = 0; i < ATL_COUNT(paths); i++) {
+        pb_datastore_snapshots_reply_add_entry(&all, &arena, NULL, pb_datastore_snapshot_new(&arena));
+        pb_datastore_snapshot_set_snapshot(all.entry[i], paths[i]);
+    }
+    pb_datastore_snapshot_set_locked_until(all.entry[1], 100);
+    pb_datastore_snapshot_set_protected(all.entry[2], true);
+    pb_datastore_delete_snapshots_request_set_store(&request, "main");
+    pb_datastore_delete_snapshots_request_set_group(&request, group);
+    return backup_deletion_judge(&request, &all, now, NULL);
+}
+
+static void a_deletion_takes_one_group_without_locks_or_protections(ATL_UNUSED void **state)
+{
+    assert_int_equal(judge_deletion("vm/1", 100), ATL_E_STATE);
+    assert_int_equal(judge_deletion("vm/1", 101), ATL_OK);
+    assert_int_equal(judge_deletion("vm/10", 101), ATL_E_STATE);
+    assert_int_equal(judge_deletion("ns/vm/ct/2", 101), ATL_OK);
+    assert_int_equal(judge_deletion("ns/vm", 101), ATL_E_ABSENT);
+    assert_int_equal(judge_deletion("", 101), ATL_E_ABSENT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +246,7 @@ int main(void)
         cmocka_unit_test(a_sync_copies_newer_snapshots_and_removes_only_its_own),
         cmocka_unit_test(the_time_of_a_verification_comes_from_its_upid),
         cmocka_unit_test(a_pull_keeps_all_filters_and_converts_its_rate),
+        cmocka_unit_test(a_deletion_takes_one_group_without_locks_or_protections),
         cmocka_unit_test(a_missed_run_is_due),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,18 +1,21 @@
 // The backup stores of a node; with ?store=NAME, the snapshots or the sync jobs of one.
+import { request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { go, query } from '../../app/router';
 import { toText, toValues } from '../../core/schema';
 import { endsWithWarnings } from '../../core/wording';
 import { Answer } from '../../forms/answer';
-import { useFreshApi, type Row } from '../../forms/data';
+import { runChange, useFreshApi, type Row } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
 import { closePanel, openPanel } from '../../forms/panel';
 import { Section, type RowAction } from '../../forms/section';
 import { Button } from '../../ui/button';
+import { ask } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
 import { Loaded } from '../../ui/parts';
 import { t as s3 } from '../../texts/backup-s3';
 import { t } from '../../texts/backup-stores';
+import { t as common } from '../../texts/common';
 import { formatBytes, formatTime } from '../../words/format';
 import {
     absentFor,
@@ -179,7 +182,37 @@ function Stores({ node }: { node: string }) {
     );
 }
 
-function Snapshots({ node, store, hasLocks }: StoreProps & { hasLocks: boolean }) {
+/** Deletes the snapshot or the group with this path. */
+async function deleteSnapshots(where: StoreProps, what: 'snapshot' | 'group', path: string): Promise<void> {
+    const method = `DELETE ${API}/{store}/snapshots`;
+    const params = { ...where, [what]: path };
+    const title = `${common('delete')} · ${path}`;
+    const preview = (await import('../../ui/preview')).previewedRequest(method, params, path);
+    if (await ask({ title, verb: common('delete'), ...preview }))
+        await runChange(title, request(method, params));
+}
+
+function deletions(where: StoreProps): RowAction[] {
+    const refusal = lacks(`/datastore/${where.store}`, 'Datastore.Allocate');
+    return [
+        {
+            name: 'delete',
+            icon: 'trash',
+            label: common('delete'),
+            refusal,
+            run: (row) => deleteSnapshots(where, 'snapshot', toText(row.snapshot)),
+        },
+        {
+            name: 'delete-group',
+            icon: 'trash',
+            label: t('deleteGroup'),
+            refusal,
+            run: (row) => deleteSnapshots(where, 'group', toText(row.snapshot).replace(/\/[^/]*$/, '')),
+        },
+    ];
+}
+
+function Snapshots({ node, store, own }: StoreProps & { own: Row }) {
     const lock = {
         title: s3('lockedUntil'),
         cell: (row: Row) => (row['locked-until'] ? formatTime(Number(row['locked-until'])) : ''),
@@ -199,7 +232,7 @@ function Snapshots({ node, store, hasLocks }: StoreProps & { hasLocks: boolean }
             columns={[
                 'snapshot',
                 { title: t('verification'), cell: (row) => toText(row.verification) },
-                ...(hasLocks ? [lock] : []),
+                ...(own['lock-mode'] ? [lock] : []),
                 'size',
                 'owner',
                 'encrypted',
@@ -207,7 +240,10 @@ function Snapshots({ node, store, hasLocks }: StoreProps & { hasLocks: boolean }
                 'comment',
             ]}
             empty={t('noSnapshots')}
-            actions={[{ name: 'owner', icon: 'lock', label: t('changeOwner'), form }]}
+            actions={[
+                { name: 'owner', icon: 'lock', label: t('changeOwner'), form },
+                ...(isReadOnly(own) ? [] : deletions({ node, store })),
+            ]}
         />
     );
 }
@@ -272,7 +308,7 @@ function OneStore({ node, store }: StoreProps) {
             {showsSyncs ? (
                 <Syncs node={node} store={store} stores={stores} />
             ) : (
-                <Snapshots node={node} store={store} hasLocks={Boolean(row['lock-mode'])} />
+                <Snapshots node={node} store={store} own={row} />
             )}
         </>
     );
