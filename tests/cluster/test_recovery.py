@@ -195,7 +195,9 @@ class Recovery(unittest.TestCase):
         self.kill_at("return", "rescue", *MOVE_STEPS, **{"delete-snapshots": 1})
         self.perform("return")
         self.assert_moved(HERE, FAR)
-        self.assertIn(f"/ct/{CT + OFFSET}/", self.perform("check")["guests"][0]["backup"])
+        [newest] = self.home.get("/nodes/n1/storage/mirror/content", vmid=CT, latest=1)
+        self.assertIn("After its return", newest["notes"])
+        self.assertEqual(self.perform("check")["guests"][0]["backup"], newest["volid"])
 
     def test_5_a_move_that_fails_starts_the_guests_again(self) -> None:
         self.kill_at("move", "stop")
@@ -257,7 +259,7 @@ class Recovery(unittest.TestCase):
         self.home.put("/storage/mirror", delete="encryption-key")
         self.assertIn("passed the check 'agent'", self.testbed.atoll(1, "recovery", "return", "shop", timeout=RUN_S).stdout)
         self.assert_moved(HERE, FAR)
-        rescued = self.far.get("/nodes/n2/storage/vault/content", vmid=CT, latest=1)[0]
+        rescued = sorted(self.far.get("/nodes/n2/storage/vault/content", vmid=CT), key=lambda row: row["ctime"])[-2]
         count = self.testbed.atoll(FAR, "backup", "file", "download", "vault", "--volume", rescued["volid"],
                                    "--filepath", "/root.mpxar.didx/var/count").stdout
         self.assertEqual((rescued["protected"], int(count)), (1, lost[1]))

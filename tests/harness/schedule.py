@@ -101,6 +101,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.all_backups": (STORAGE + "backup/rpc_inventory.c", COMPUTE + "bin/rpc_bring_back.c"),
     "testbed.guest_identity": (CONFIG + "core/tree/guest_identities.", CONFIG + "methods/rpc_store.c",
                                COMPUTE + "replica/sync.c"),
+    "testbed.recovery_return": ("services/site-agent/recovery/", "services/site-agent/worker/"),
     "testbed.recovery_trust": ("services/site-agent/recovery/", "services/site-agent/core/recovery/"),
     "testbed.recovery_identity": ("services/site-agent/recovery/", "services/site-agent/core/recovery/"),
     "testbed.changes": (*CHANGES, CONFIG + "tree/", CONFIG + "cluster/start.c"),

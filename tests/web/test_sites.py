@@ -18,7 +18,7 @@ from support.namespaces import isolate
 from support.rest import ADMIN, Rest
 from support.sites import fingerprint_of, link_sites, mirror_backups, wait_for_status
 from support.testbed import Testbed
-from support.wait import wait_for
+from support.wait import wait_for, wait_for_api
 
 NEAR, FAR = 1, 2
 ROW = ".guest:not(.heads)"
@@ -368,6 +368,36 @@ class Sites(FormCase):
             page.open("/recovery")
             page.find("td", "Not locked yet")
         self.assertEqual(self.status_of(NEAR, 1300), "running")
+
+        wait_for_api("the deletion", 120, lambda: not self.rest.delete("/cluster/recovery/office", force=1))
+        page.open("/recovery")
+        page.press("Stop watching")
+        page.press("Stop watching", "dialog")
+        wait_for("the end of the claim", 30, lambda: not self.rest.get("/cluster/sites/claims"))
+
+    def test_the_form_sets_up_the_backups_and_a_difference_is_accepted(self) -> None:
+        page, far = self.page, self.bed.rest(FAR)
+        self.add_vm(FAR, 310, "till", scsi0="local:0.004", scsi1="local:0.004,backup=0")
+        page.find(".tree", "till")
+        page.open("/recovery")
+        page.press("Add")
+        page.fill("[name=plan]", "tills")
+        if not page.find("[name=setup]").is_selected():
+            page.click("[name=setup]")
+        page.fill("[name=storage]", "tills")
+        page.click("[name=guests] label", "till")
+        page.inspect("plan-setup")
+        page.press("Create", "form")
+        page.find("h1", "tills", 120)
+        self.addCleanup(self.rest.delete, "/cluster/recovery/tills")
+        far.wait(far.post("/nodes/n2/vzdump", vmid=310, storage="tills"))
+        self.rest.wait(self.rest.post("/nodes/n1/backup-stores/tills/sync/pull/run"))
+        page.press("Check", ".head")
+        page.find(".risks", "scsi1 of guest 310", 120)
+        wait_for("the end of the check", 60, lambda: not self.rest.get("/nodes/n1/tasks", source="active"))
+        page.press("Accept all")
+        page.gone(".risks", "scsi1 of guest 310")
+        self.assertEqual(self.rest.get("/cluster/recovery/tills")["status"], "ready")
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/node/v1/arrival.atl.h"
 #include "atoll/start/v1/check.msg.h"
 #include "bus/handlers.h"
 #include "check/module.h"
@@ -10,6 +11,7 @@
 #include "io/fs.h"
 #include "pure/codec.h"
 #include "pure/pack.h"
+#include "pure/text.h"
 #include "vm/vm.h"
 
 enum { GUESTS_MAX = 32, REPLY_BYTES_MAX = 8 << 20 };
@@ -57,6 +59,31 @@ static enum atl_code rpc_check(struct check_module *module, struct atl_request *
     return ATL_OK;
 }
 
+static enum atl_code rpc_check_settings(struct check_module *module, struct atl_request *request,
+                                        const Atoll__Start__V1__SettingsRequest *in, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const struct atl_list assumed = atl_list_from_text(in->assumed, arena);
+    Atoll__Start__V1__GuestFile file = pb_start_guest_file();
+    Atoll__Start__V1__CheckRequest check = pb_start_check_request();
+    file.vmid = in->vmid;
+    file.is_vm = strcmp(in->type, "qemu") == 0;
+    file.text = in->settings;
+    pb_start_guest_file_set_assumed(&file, assumed.items, assumed.count);
+    pb_start_check_request_add_guest(&check, arena, NULL, &file);
+    return rpc_check(module, request, &check, err);
+}
+
+static const ProtobufCMessage *sort_findings(const Atoll__Start__V1__CheckReply *reply,
+                                             struct atl_arena *arena)
+{
+    Atoll__Start__V1__Verdict *verdict = pb_start_verdict_new(arena);
+    for (size_t i = 0; i < reply->n_finding; i++)
+        (reply->finding[i]->is_fault ? pb_start_verdict_add_faults : pb_start_verdict_add_warnings)(
+            verdict, arena, NULL, reply->finding[i]->text);
+    return &verdict->base;
+}
+
 static void answer_check(struct atl_request *request, const struct atl_task_info *info, const char *path)
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
@@ -67,6 +94,8 @@ static void answer_check(struct atl_request *request, const struct atl_task_info
     if (compute_task_succeeded(info) && atl_fs_read(path, REPLY_BYTES_MAX, NULL, &bytes, &error) == ATL_OK)
         reply =
             atl_unpack(&atl_msg_start_v1_CheckReply, bytes.data, bytes.length, atl_request_arena(request));
+    if (reply != NULL && atl_request_rpc(request)->output == &atl_msg_start_v1_Verdict)
+        reply = sort_findings((const void *)reply, atl_request_arena(request));
     if (reply != NULL)
         atl_request_reply(request, reply);
     else
@@ -92,6 +121,7 @@ static void task_changed(void *self, const struct atl_task_info *info)
 }
 
 ATL_HANDLERS(start_v1_StartChecks, struct check_module, .Check_try = rpc_check);
+ATL_HANDLERS(node_v1_Arrivals, struct check_module, .CheckSettings_try = rpc_check_settings);
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {
@@ -99,6 +129,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     struct check_module *module = atl_new0(struct check_module);
     module->compute = compute;
     ATL_SERVE(compute->bus, start_v1_StartChecks, module);
+    ATL_SERVE(compute->bus, node_v1_Arrivals, module);
     *ret_self = module;
     return ATL_OK;
 }

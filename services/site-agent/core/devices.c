@@ -35,12 +35,17 @@ char *site_property_set(const char *text, const char *key, const char *value, st
     return atl_arena_strdup(arena, out.length > 0 ? out.data + 1 : "");
 }
 
-/* Returns false for an empty drive. */
-static bool read_volume(struct site_device *device, struct atl_arena *arena)
+const char *site_device_volume(const struct site_device *device, struct atl_arena *arena)
 {
     const char *volume =
         site_property_get(device->value, "file", arena) ?: site_property_get(device->value, "volume", arena);
-    volume = volume ?: atl_arena_strndup(arena, device->value, strcspn(device->value, ","));
+    return volume ?: atl_arena_strndup(arena, device->value, strcspn(device->value, ","));
+}
+
+/* Returns false for an empty drive. */
+static bool read_volume(struct site_device *device, struct atl_arena *arena)
+{
+    const char *volume = site_device_volume(device, arena);
     if (strcmp(volume, "none") == 0)
         return false;
 
@@ -133,6 +138,55 @@ const char *site_devices_find_lost(const struct site_devices *present, const str
             return old->key;
     }
     return NULL;
+}
+
+const struct site_device *site_devices_find_unused(const struct site_devices *devices, const char *volume,
+                                                   struct atl_arena *arena)
+{
+    for (size_t i = 0; i < devices->count; i++)
+        if (atl_text_begins(devices->items[i].key, "unused") &&
+            strcmp(site_device_volume(&devices->items[i], arena), volume) == 0)
+            return &devices->items[i];
+    return NULL;
+}
+
+/* True if `next` has a volume with the same key and path, or uses neither. */
+static bool has_room(const struct site_devices *next, const struct site_device *old, struct atl_arena *arena)
+{
+    const char *path = site_property_get(old->value, "mp", arena) ?: "";
+    for (size_t i = 0; i < next->count; i++) {
+        const struct site_device *device = &next->items[i];
+        const bool has_key = strcmp(device->key, old->key) == 0;
+        if (has_key != atl_text_is(site_property_get(device->value, "mp", arena), path) ||
+            (has_key && device->kind != SITE_DISK))
+            return false;
+    }
+    return true;
+}
+
+static bool is_unsaved_mount(const struct site_device *device)
+{
+    return device->kind == SITE_DISK && device->is_left_out && atl_text_begins(device->key, "mp");
+}
+
+struct site_devices site_devices_list_old_mounts(const struct site_devices *present,
+                                                 const struct site_devices *originals,
+                                                 const struct site_devices *next, struct atl_arena *arena)
+{
+    struct site_devices mounts = {0};
+    for (size_t i = 0; i < originals->count; i++) {
+        const struct site_device *old = &originals->items[i];
+        if (is_unsaved_mount(old) && has_room(next, old, arena) &&
+            site_devices_find_unused(present, site_device_volume(old, arena), arena) != NULL)
+            ATL_PUSH(arena, &mounts, *old);
+    }
+    for (size_t i = 0; i < present->count; i++) {
+        const struct site_device *old = &present->items[i];
+        if (is_unsaved_mount(old) && has_room(next, old, arena) &&
+            ATL_FIND(mounts.items, mounts.count, key, old->key) == NULL)
+            ATL_PUSH(arena, &mounts, *old);
+    }
+    return mounts;
 }
 
 const char *site_mapping_apply(const struct site_mapping *mapping, const struct site_device *device,

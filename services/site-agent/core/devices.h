@@ -51,6 +51,18 @@ struct site_devices site_devices_from_text(const char *type, const char *text, s
 /* Returns a disk of a VM that no backup of it has, and that a restore of `next` would replace; or NULL. */
 const char *site_devices_find_lost(const struct site_devices *present, const struct site_devices *next);
 
+/*
+ * Returns the mount points without backup=1 that a container gets back after a restore of `next`. An
+ * interrupted run may have left those of `originals` among the unused volumes of `present`.
+ */
+struct site_devices site_devices_list_old_mounts(const struct site_devices *present,
+                                                 const struct site_devices *originals,
+                                                 const struct site_devices *next, struct atl_arena *arena);
+const char *site_device_volume(const struct site_device *device, struct atl_arena *arena);
+/* Returns the unusedN with this volume, or NULL. */
+const struct site_device *site_devices_find_unused(const struct site_devices *devices, const char *volume,
+                                                   struct atl_arena *arena);
+
 /* Returns a part of a property string, or NULL. */
 char *site_property_get(const char *text, const char *key, struct atl_arena *arena);
 /* Returns the string with another part. value NULL removes it. */

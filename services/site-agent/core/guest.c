@@ -62,6 +62,20 @@ enum atl_code site_guest_settings_from_file(const char *type, const char *file, 
     return ATL_OK;
 }
 
+char *site_guest_settings_to_file(const struct site_guest_settings *settings, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct atl_params all = {0};
+    if (settings->vm != NULL)
+        atl_params_encode(&atl_msg_qemu_v1_Config, &settings->vm->base, arena, &all.items, &all.count);
+    else
+        atl_params_encode(&atl_msg_lxc_v1_Config, &settings->ct->base, arena, &all.items, &all.count);
+    for (size_t i = 0; i < all.count; i++)
+        if (strcmp(all.items[i].name, "description") != 0 && strchr(all.items[i].value, '\n') == NULL)
+            atl_buf_printf(&text, "%s: %s\n", all.items[i].name, all.items[i].value);
+    return atl_arena_strdup(arena, text.length > 0 ? text.data : "\n");
+}
+
 const char *site_guest_setting(const struct atl_params *all, const char *name)
 {
     const struct atl_param *setting = ATL_FIND(all->items, all->count, name, name);

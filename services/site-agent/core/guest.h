@@ -26,6 +26,8 @@ ATL_MUST_CHECK enum atl_code site_guest_settings_from_file(const char *type, con
                                                            struct atl_arena *arena,
                                                            struct site_guest_settings *ret_settings,
                                                            struct atl_error *err);
+/* Writes the settings that this version knows as the file of a guest without a lock or snapshots. */
+char *site_guest_settings_to_file(const struct site_guest_settings *settings, struct atl_arena *arena);
 /* Returns the whole text of a setting, or NULL. */
 const char *site_guest_setting(const struct atl_params *all, const char *name);
 /* Makes the Config of that type out of texts. Errors: ATL_E_STATE, with the setting and the cause. */

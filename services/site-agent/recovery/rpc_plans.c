@@ -55,8 +55,12 @@ static enum atl_code check_names(struct atl_oneshot *call, const struct atl_chan
     const Atoll__Storage__V1__Entry *storage = SITE_FIND_ROW(storages, storage, plan->storage);
     if (storage == NULL || storage->config == NULL || !site_list_has(storage->config->content, "backup"))
         return atl_fail(err, ATL_E_INVALID, "storage", "there is no storage '%s' for backups", plan->storage);
-    return site_sync_check(&run, err) == ATL_OK ? ATL_OK
-                                                : atl_fail_as(err, ATL_E_INVALID, "sync", err->text, NULL);
+    if (site_sync_check(&run, err) != ATL_OK)
+        return atl_fail_as(err, ATL_E_INVALID, "sync", err->text, NULL);
+    const char *mismatch = site_sync_find_mismatch(&run);
+    if (mismatch != NULL)
+        atl_oneshot_warn(call, atl_arena_strdup(call->arena, mismatch));
+    return ATL_OK;
 }
 
 static enum atl_code check_idle(struct atl_oneshot *call, const char *id, const struct atl_change *change,
@@ -100,6 +104,8 @@ static enum atl_code commit_deletion(struct atl_oneshot *call, const struct site
     if (site_sync_resume(&run, &error) != ATL_OK)
         atl_oneshot_warn(call, atl_arena_format(call->arena, "the schedule '%s' is not back: %s",
                                                 run.state->paused_schedule, error.text));
+    if (site_way_back_close(&run, &error) != ATL_OK)
+        atl_oneshot_warn(call, atl_arena_strdup(call->arena, error.text));
     return ATL_OK;
 }
 

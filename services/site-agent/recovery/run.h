@@ -23,6 +23,7 @@ struct site_guest_run {
     bool is_new;   /* the target lacked it before this run */
     bool has_copy; /* the target has a guest that the plan may overwrite */
     struct site_devices devices;
+    struct site_devices old_mounts; /* those that the guest gets back from the one that it overwrites */
     struct site_mapping mapping;
     const char *backup;      /* its volume at the target */
     int64_t backup_time;     /* its time */
@@ -179,6 +180,8 @@ site_step_fn site_step_verify, site_step_isolate;
 
 /* Backs up all guests that are at the site. */
 ATL_MUST_CHECK enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err);
+/* Backs up the guests that this run has brought back, under their own ids. A failure becomes a note. */
+void site_run_back_up_returned(struct site_run *run);
 /* Finds the old guest at a site that was lost. Its node is NULL if the site no longer has it. */
 ATL_MUST_CHECK enum atl_code site_member_find_old(struct site_run *run,
                                                   const Atoll__Recovery__V1__Member *member,
@@ -195,6 +198,16 @@ const char *site_rehearsal_network(struct site_run *run, const struct site_devic
 const char *site_rehearsal_tag(struct site_run *run);
 /* Removes the copies and bridges, also those of an earlier run. */
 ATL_MUST_CHECK enum atl_code site_rehearsal_remove(struct site_run *run, struct atl_error *err);
+
+/* --- way_back.c and mounts.c --- */
+
+/* Leads the storages of a return to the plan's namespace. Where they cannot have one, it adds a note. */
+ATL_MUST_CHECK enum atl_code site_way_back_open(struct site_run *run, struct atl_error *err);
+/* Removes the storages of that namespace, also those of an earlier run. */
+ATL_MUST_CHECK enum atl_code site_way_back_close(struct site_run *run, struct atl_error *err);
+/* Attaches guest_run->old_mounts. Call it only right after a restore, which has left them unused. */
+ATL_MUST_CHECK enum atl_code site_guest_run_attach_old(const struct site_guest_run *guest_run,
+                                                       struct atl_error *err);
 
 /* --- guests.c --- */
 
@@ -240,6 +253,8 @@ ATL_MUST_CHECK enum atl_code site_storage_list_backups(
 /* For a return, sets the storage that leads to the other site's store. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code site_sync_check(struct site_run *run, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
+/* Returns a text if the job fills another namespace than the plan reads, and otherwise NULL. */
+const char *site_sync_find_mismatch(struct site_run *run);
 /* Reports a job that fails, has no schedule, or fills another namespace than the plan reads. */
 void site_sync_review(struct site_run *run);
 /* Returns the schedule of the job, or NULL. */

@@ -8,21 +8,29 @@
 
 enum { SHUTDOWN_TIMEOUT_S = 600 };
 
+static const char *name_purpose(struct site_run *run, const struct site_guest_run *guest_run,
+                                const struct site_guest *guest)
+{
+    if (run->verb != SITE_RETURN)
+        return run->verb == SITE_REHEARSE ? "Rehearsal" : "Move";
+    if (guest->api->site == NULL)
+        return atl_arena_format(&run->scratch, SITE_RETURN_NOTE, guest_run->member->vmid);
+    return "After its return";
+}
+
 /* It prunes nothing, and leaves no file out. */
 static enum atl_code start_backup(struct site_run *run, struct site_guest_run *guest_run,
                                   const struct site_guest *guest, bool is_rescue, struct atl_error *err)
 {
     const char *upid = NULL;
     struct atl_arena *arena = &run->scratch;
-    const char *outward = run->verb == SITE_REHEARSE ? "Rehearsal" : "Move";
-    const char *purpose = run->verb == SITE_RETURN
-                              ? atl_arena_format(arena, SITE_RETURN_NOTE, guest_run->member->vmid)
-                              : outward;
-    const char *note = atl_arena_format(arena, "%s, recovery plan %s", is_rescue ? SITE_RESCUE_NOTE : purpose,
-                                        run->plan->plan);
+    const char *note =
+        atl_arena_format(arena, "%s, recovery plan %s",
+                         is_rescue ? SITE_RESCUE_NOTE : name_purpose(run, guest_run, guest), run->plan->plan);
     Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
     pb_backup_vzdump_options_set_vmid(&options, site_format_id(arena, guest->vmid));
-    pb_backup_vzdump_options_set_storage(&options, is_rescue ? run->site_storage : run->write_storage);
+    pb_backup_vzdump_options_set_storage(&options,
+                                         guest->api->site != NULL ? run->site_storage : run->write_storage);
     pb_backup_vzdump_options_set_mode(&options, "snapshot");
     pb_backup_vzdump_options_set_remove(&options, false);
     pb_backup_vzdump_options_set_stdexcludes(&options, false);
@@ -79,6 +87,23 @@ enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err)
     return ATL_OK;
 }
 
+void site_run_back_up_returned(struct site_run *run)
+{
+    for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        struct atl_error error = {0};
+        if (guest_run->member->is_here || guest_run->member->copy_time == 0 ||
+            guest_run->target.node == NULL || atl_task_stopped(run->call->task))
+            continue;
+        atl_task_log(run->call->task, "guest %" PRIu32 ": backup at its site", guest_run->member->vmid);
+        if (start_backup(run, guest_run, &guest_run->target, false, &error) != ATL_OK ||
+            site_api_wait_task(&run->there, ATL_STEAL(guest_run->task), &error) != ATL_OK)
+            site_report_note(run,
+                             "guest %" PRIu32 " has no backup since its return, so keep its copy here: %s",
+                             guest_run->member->vmid, error.text);
+    }
+}
+
 enum atl_code site_step_backup_ahead(struct site_run *run, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
@@ -96,9 +121,7 @@ static enum atl_code remember_source(struct site_run *run, struct site_guest_run
 {
     const char *ha_state = "";
     ATL_TRY(site_guest_read_ha(&guest_run->source, &ha_state, err));
-    pb_recovery_member_set_has_ha(guest_run->member, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
-    pb_recovery_member_set_runs(guest_run->member, runs);
-    pb_recovery_member_set_is_unsettled(guest_run->member, true);
+    site_guard_note_stop(guest_run->member, runs, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
     return site_run_save(run, err);
 }
 
@@ -112,8 +135,7 @@ enum atl_code site_step_stop(struct site_run *run, struct site_guest_run *guest_
     if (guest_run->turn > 0)
         return runs ? atl_fail(err, ATL_E_STATE, NULL, "it still runs after its shutdown") : ATL_OK;
 
-    if (!guest_run->member->is_unsettled)
-        ATL_TRY(remember_source(run, guest_run, runs, err));
+    ATL_TRY(remember_source(run, guest_run, runs, err));
     ATL_TRY(site_guest_unlock(run, &guest_run->source, NULL, err));
     ATL_TRY(site_guest_set_ha(&guest_run->source, "ignored", err));
     guest_run->down_since = atl_clock_wall_seconds();
@@ -129,7 +151,6 @@ enum atl_code site_step_lock(struct site_run *run, struct site_guest_run *guest_
     return site_guest_hold(run, &guest_run->source, err);
 }
 
-/* A locked guest cannot be backed up, so someone may have started it before the lock. */
 static enum atl_code check_still_stopped(const struct site_guest_run *guest_run, struct atl_error *err)
 {
     const struct site_guest *source = &guest_run->source;
@@ -141,14 +162,18 @@ static enum atl_code check_still_stopped(const struct site_guest_run *guest_run,
     ATL_TRY(
         site_guest_list_tasks(source, "all", site_guest_is_vm(source) ? "qmstart" : "vzstart", &starts, err));
 
-    bool has_run = !atl_text_is(status.status, "stopped") || status.lock == NULL || status.lock[0] == '\0';
+    struct site_leaver leaver = {.is_stopped = atl_text_is(status.status, "stopped"),
+                                 .is_locked = status.lock != NULL && status.lock[0] != '\0',
+                                 .last_backup = backup.start};
     for (size_t i = 0; i < starts->n_entry; i++) {
         const Atoll__Task__V1__Summary *start = starts->entry[i];
-        has_run |= start->starttime >= backup.start &&
-                   atl_outcome_is_success(atl_outcome_from_text(start->status ?: ""));
+        if (start->starttime > leaver.last_start &&
+            atl_outcome_is_success(atl_outcome_from_text(start->status ?: "")))
+            leaver.last_start = start->starttime;
     }
-    return has_run ? atl_fail(err, ATL_E_CONFLICT, NULL, "it was started or unlocked after its last backup")
-                   : ATL_OK;
+    return site_guard_may_switch(leaver)
+               ? ATL_OK
+               : atl_fail(err, ATL_E_CONFLICT, NULL, "it was started or unlocked after its last backup");
 }
 
 /* A live restore needs a free id: afterwards, a guest with that id counts as the recovered one. */
@@ -259,13 +284,13 @@ enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Membe
 enum atl_code site_step_rescue(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     if (guest_run->turn == 0 && guest_run->has_copy) {
-        pb_recovery_member_set_needs_fence(guest_run->member, true); /* the backup needs it unlocked */
+        site_guard_note_rescue(guest_run->member, false);
         ATL_TRY(site_run_save(run, err));
         ATL_TRY(site_guest_unlock(run, &guest_run->target, NULL, err));
         return start_backup(run, guest_run, &guest_run->target, true, err);
     }
     if (guest_run->has_copy)
         ATL_TRY(site_guest_hold(run, &guest_run->target, err));
-    guest_run->member->needs_fence = guest_run->member->needs_rescue = false;
+    site_guard_note_rescue(guest_run->member, true);
     return site_run_save(run, err);
 }

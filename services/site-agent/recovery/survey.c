@@ -3,7 +3,6 @@
 
 #include "atoll/backup/v1/config.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "atoll/start/v1/check.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
@@ -184,7 +183,7 @@ static bool reaches_backups(struct survey *survey, const struct site_api *api, c
 static enum atl_code check_same_guest(const struct site_guest_run *guest_run, const struct site_guest *guest,
                                       struct atl_error *err)
 {
-    if (site_member_match(guest_run->member, guest->identity, guest->api->site == NULL) != ATL_GUEST_OTHER)
+    if (site_guard_has_id(guest_run->member, guest->identity, guest->api->site == NULL))
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "the id %" PRIu32 " %s belongs to another guest now", guest->vmid,
                     guest->api->site == NULL ? "here" : "at the site");
@@ -214,6 +213,12 @@ static enum atl_code read_source(struct survey *survey, struct site_guest_run *g
     return ATL_OK;
 }
 
+static enum atl_code fail_for_volume(const struct site_device *device, struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_STATE, NULL, "%s is not part of its backups, so the move would lose it",
+                    device->key);
+}
+
 /* On the way here, the member keeps its devices, so that they find their places on the way back. */
 static enum atl_code read_devices(const struct survey *survey, struct site_guest_run *guest_run,
                                   const struct site_guest_settings *settings, struct atl_error *err)
@@ -224,14 +229,14 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
     const struct site_devices all = site_devices_read(member->type, &settings->all, arena);
     for (size_t i = 0; i < all.count; i++) {
         const struct site_device *device = &all.items[i];
-        if (device->is_left_out && survey->from != NULL)
-            return atl_fail(err, ATL_E_STATE, NULL,
-                            "%s is not part of its backups, so the move would lose it", device->key);
-        if (device->is_left_out && run->preview != NULL)
+        const bool may_come_back = run->verb == SITE_RETURN && atl_text_begins(device->key, "mp");
+        if (device->is_left_out && survey->from != NULL && !may_come_back)
+            return fail_for_volume(device, err);
+        if (device->is_left_out && !may_come_back && run->preview != NULL)
             atl_preview_add_removed(
                 run->preview,
                 (struct atl_preview_item){.code = "site-volume", .vmid = member->vmid, .name = device->key});
-        else if (device->is_left_out)
+        else if (device->is_left_out && !may_come_back)
             site_report_difference(run, "%s of guest %" PRIu32 " is not part of its backups", device->key,
                                    member->vmid);
         if (atl_text_begins(device->key, "unused"))
@@ -253,19 +258,23 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
     return ATL_OK;
 }
 
-/* Returns ATL_OK if the run may take the guest that has the id at its target. */
-static enum atl_code judge_occupant(const struct survey *survey, struct site_guest_run *guest_run,
-                                    const char *tags, struct atl_error *err)
+/* Returns ATL_OK if the run may take the guest that has the id at its target. lost: its unsaved disk. */
+static enum atl_code follow_verdict(struct site_run *run, struct site_guest_run *guest_run,
+                                    enum site_verdict verdict, const char *lost, struct atl_error *err)
 {
-    struct site_run *run = survey->run;
     const uint32_t vmid = guest_run->target.vmid;
-    const Atoll__Storage__V1__ContentRow *newest =
-        survey->from == NULL ? find_backup(survey, guest_run, 0) : NULL;
-    const struct site_occupant occupant = {
-        guest_run->target.type,   guest_run->target.identity, site_list_has(tags, run->standby_tag),
-        run->verb != SITE_RETURN, survey->from == NULL,       newest != NULL ? newest->ctime : 0,
-        run->options->before};
-    switch (site_guard_judge(guest_run->member, &occupant)) {
+    guest_run->steps = site_guard_limit_steps(guest_run->steps, verdict);
+    switch (verdict) {
+    case SITE_HAS_ONLY_DISK:
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            "the old guest's %s has backup=0, so its only copy would be overwritten; attach the new "
+            "disk under another name, or detach the old one",
+            lost);
+    case SITE_HAS_SNAPSHOTS:
+        return atl_fail(
+            err, ATL_E_STATE, "delete-snapshots",
+            "the old guest at the target would lose its snapshots; allow that with delete-snapshots");
     case SITE_IS_STRANGER:
         return atl_fail(err, ATL_E_EXISTS, NULL, "another guest has the id %" PRIu32 " at the target; %s",
                         vmid, run->verb == SITE_RETURN ? "move or delete it" : "give the plan an id-offset");
@@ -282,7 +291,6 @@ static enum atl_code judge_occupant(const struct survey *survey, struct site_gue
         site_report_note(
             run, "the copy %" PRIu32 " has newer data than any backup here, so a recovery starts it as it is",
             vmid);
-        guest_run->steps &= ~(SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_LIVE_RESTORE));
         guest_run->backup_time = guest_run->member->copy_time;
         guest_run->report->data_age = run->report->head->started - guest_run->backup_time;
         guest_run->report->backup = NULL;
@@ -294,62 +302,88 @@ static enum atl_code judge_occupant(const struct survey *survey, struct site_gue
                          vmid, guest_run->member->vmid);
         break;
     case SITE_IS_COPY:
+    case SITE_VERDICTS:
         break;
     }
     guest_run->has_copy = true;
     return ATL_OK;
 }
 
-static enum atl_code check_target_id(const struct survey *survey, struct site_guest_run *guest_run,
-                                     struct atl_error *err)
+/* No backup holds snapshots, and a restore deletes those of the guest that it overwrites. */
+static enum atl_code list_snapshots(const struct site_guest *guest, struct atl_list *names,
+                                    struct atl_error *err)
 {
-    struct site_guest_settings settings = {0};
-    if (guest_run->target.node == NULL)
-        return ATL_OK;
-    ATL_TRY(site_guest_read_settings(&guest_run->target, false, &settings, err));
-    ATL_TRY(judge_occupant(survey, guest_run, settings.tags, err));
-
-    /* A container keeps such a volume as an unused one. */
-    const struct site_devices old =
-        site_devices_read(guest_run->target.type, &settings.all, &survey->run->scratch);
-    const char *lost =
-        site_guest_is_vm(&guest_run->target) ? site_devices_find_lost(&old, &guest_run->devices) : NULL;
-    if (lost != NULL)
-        return atl_fail(
-            err, ATL_E_STATE, NULL,
-            "the old guest's %s has backup=0, so its only copy would be overwritten; attach the new "
-            "disk under another name, or detach the old one",
-            lost);
+    struct atl_arena *arena = guest->api->call->arena;
+    const Atoll__Guest__V1__ListSnapshotsReply *list = NULL;
+    ATL_TRY(atl_guest_list_snapshots(SITE_GUEST(guest), &list, err));
+    for (size_t i = 0; i < list->n_data; i++)
+        if (!atl_text_is(list->data[i]->name, "current"))
+            atl_list_add(names, atl_arena_strdup(arena, list->data[i]->name ?: ""), arena);
     return ATL_OK;
 }
 
-/* No backup holds snapshots, and a restore deletes those of the guest that it overwrites. */
-static enum atl_code check_snapshots(const struct survey *survey, struct site_guest_run *guest_run,
+static enum atl_code check_target_id(const struct survey *survey, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
-    const Atoll__Guest__V1__ListSnapshotsReply *list = NULL; /* one of its entries is the present state */
+    struct site_run *run = survey->run;
+    const struct site_guest *target = &guest_run->target;
+    struct site_guest_settings settings = {0};
+    if (target->node == NULL)
+        return ATL_OK;
+    ATL_TRY(site_guest_read_settings(target, false, &settings, err));
+    ATL_TRY(list_snapshots(target, &guest_run->lost_snapshots, err));
+
+    /* A restore leaves such a volume of a container as an unused one. */
+    const struct site_devices old = site_devices_read(target->type, &settings.all, run->call->arena);
+    const char *lost = site_guest_is_vm(target) ? site_devices_find_lost(&old, &guest_run->devices) : NULL;
+    const Atoll__Storage__V1__ContentRow *newest =
+        survey->from == NULL ? find_backup(survey, guest_run, 0) : NULL;
+    const struct site_occupant occupant = {.type = target->type,
+                                           .identity = target->identity,
+                                           .has_tag = site_list_has(settings.tags, run->standby_tag),
+                                           .is_here = run->verb != SITE_RETURN,
+                                           .comes_from_backup = survey->from == NULL,
+                                           .newest_backup = newest != NULL ? newest->ctime : 0,
+                                           .before = run->options->before,
+                                           .has_unsaved_disk = lost != NULL,
+                                           .has_snapshots = guest_run->lost_snapshots.count > 0,
+                                           .may_lose_snapshots = run->may_delete_snapshots};
+    ATL_TRY(follow_verdict(run, guest_run, site_guard_judge(guest_run->member, &occupant), lost, err));
+    if (run->verb == SITE_RETURN)
+        guest_run->old_mounts = site_devices_list_old_mounts(&old, guest_run->mapping.originals,
+                                                             &guest_run->devices, run->call->arena);
+    return ATL_OK;
+}
+
+/* A mount point without a backup may stay here only if the old guest has its own volume for it. */
+static enum atl_code check_mounts(struct site_run *run, const struct site_guest_run *guest_run,
+                                  struct atl_error *err)
+{
+    const struct site_devices *mounts = &guest_run->old_mounts;
+    for (size_t i = 0; i < guest_run->devices.count; i++) {
+        const struct site_device *device = &guest_run->devices.items[i];
+        if (ATL_FIND(mounts->items, mounts->count, key, device->key) != NULL)
+            site_report_note(run, "guest %" PRIu32 " gets the old volume of %s back; the files from here %s",
+                             guest_run->member->vmid, device->key,
+                             device->is_left_out ? "stay in its locked copy" : "arrive as an unused volume");
+        else if (device->is_left_out)
+            return fail_for_volume(device, err);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code report_snapshots(const struct survey *survey, const struct site_guest_run *guest_run,
+                                      struct atl_error *err)
+{
+    struct atl_list own = {0};
     if (survey->from != NULL)
-        ATL_TRY(atl_guest_list_snapshots(SITE_GUEST(&guest_run->source), &list, err));
-    if (list != NULL && list->n_data > 1)
+        ATL_TRY(list_snapshots(&guest_run->source, &own, err));
+    if (own.count > 0)
         site_report_note(survey->run,
                          "the snapshots of guest %" PRIu32 " stay behind, and a move back has to delete them",
                          guest_run->member->vmid);
-    if (!site_guest_run_overwrites(guest_run))
-        return ATL_OK;
-
-    ATL_TRY(atl_guest_list_snapshots(SITE_GUEST(&guest_run->target), &list, err));
-    if (list->n_data <= 1)
-        return ATL_OK;
-    if (survey->from != NULL && !survey->run->may_delete_snapshots)
-        return atl_fail(
-            err, ATL_E_STATE, "delete-snapshots",
-            "the old guest at the target would lose its snapshots; allow that with delete-snapshots");
-    struct atl_arena *arena = survey->run->call->arena;
-    for (size_t i = 0; i < list->n_data; i++)
-        if (!atl_text_is(list->data[i]->name, "current"))
-            atl_list_add(&guest_run->lost_snapshots, atl_arena_strdup(arena, list->data[i]->name ?: ""),
-                         arena);
-    if (survey->run->preview == NULL)
+    if (site_guest_run_overwrites(guest_run) && guest_run->lost_snapshots.count > 0 &&
+        survey->run->preview == NULL)
         site_report_note(survey->run, "a restore deletes the snapshots of the old guest %" PRIu32,
                          guest_run->target.vmid);
     return ATL_OK;
@@ -388,31 +422,16 @@ static enum atl_code choose_node(struct survey *survey, struct site_guest_run *g
 }
 
 /* Runs the checks of a start on the settings in the backup. The survey has checked the disks and networks. */
-static enum atl_code check_start(struct site_run *run, const struct site_guest_run *guest_run,
-                                 struct atl_error *err)
+static enum atl_code check_start(const struct site_guest_run *guest_run, struct atl_error *err)
 {
-    struct atl_arena *arena = &run->scratch;
     struct site_guest_settings settings = {0};
     const char *text = NULL;
+    const Atoll__Start__V1__Verdict *verdict = NULL;
     ATL_TRY(site_guest_run_read_backup(guest_run, guest_run->target.node, &settings, &text, err));
-    Atoll__Start__V1__GuestFile *file = pb_start_guest_file_new(arena);
-    file->vmid = guest_run->target.vmid;
-    file->is_vm = site_guest_is_vm(&guest_run->target);
-    pb_start_guest_file_set_text(file, text);
-    for (size_t i = 0; i < guest_run->devices.count; i++)
-        if (guest_run->devices.items[i].kind != SITE_HOST_PATH || file->is_vm)
-            pb_start_guest_file_add_assumed(file, arena, NULL, guest_run->devices.items[i].key);
-
-    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
-    const ProtobufCMessage *output = NULL;
-    pb_start_check_request_add_guest(&request, arena, NULL, file);
-    ATL_TRY(site_api_send(&run->here, guest_run->target.node,
-                          ATL_REQUEST(start_v1_StartChecks_Check, &request), &output, err));
-    const Atoll__Start__V1__CheckReply *reply = (const void *)output;
-    for (size_t i = 0; i < reply->n_finding; i++)
-        if (reply->finding[i]->is_fault)
-            return atl_fail(err, ATL_E_STATE, NULL, "it could not start: %s", reply->finding[i]->text);
-    return ATL_OK;
+    ATL_TRY(site_guest_check_start(&guest_run->target, text, &guest_run->devices, &verdict, err));
+    return verdict->n_faults > 0
+               ? atl_fail(err, ATL_E_STATE, NULL, "it could not start: %s", verdict->faults[0])
+               : ATL_OK;
 }
 
 static const char *find_pool(const struct survey *survey, const struct atl_map *guests, uint32_t vmid)
@@ -488,9 +507,11 @@ static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *
         ATL_TRY((survey->from != NULL ? read_source : choose_backup)(survey, guest_run, &settings, err));
     ATL_TRY(read_devices(survey, guest_run, &settings, err));
     ATL_TRY(check_target_id(survey, guest_run, err));
-    ATL_TRY(check_snapshots(survey, guest_run, err));
+    if (run->verb == SITE_RETURN)
+        ATL_TRY(check_mounts(run, guest_run, err));
+    ATL_TRY(report_snapshots(survey, guest_run, err));
     ATL_TRY(choose_node(survey, guest_run, err));
-    return run->verb == SITE_CHECK && !run->skips_start_checks ? check_start(run, guest_run, err) : ATL_OK;
+    return run->verb == SITE_CHECK && !run->skips_start_checks ? check_start(guest_run, err) : ATL_OK;
 }
 
 /* A restore that an interrupted run has left behind may still create or remove its guest. */

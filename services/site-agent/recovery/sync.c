@@ -121,21 +121,26 @@ static const char *name_namespace(const char *ns)
     return ns != NULL && ns[0] != '\0' ? ns : "/";
 }
 
-static void review_namespace(struct site_run *run, const Atoll__Datastore__V1__Sync *job)
+const char *site_sync_find_mismatch(struct site_run *run)
 {
+    const Atoll__Datastore__V1__Sync *job = NULL;
     const Atoll__Storage__V1__Config *remote = NULL;
     const Atoll__Storage__V1__Config *own = NULL;
+    if (run->plan->settings->sync == NULL || read_job(run, &job, NULL) != ATL_OK || job->settings == NULL)
+        return NULL;
     /* With remote-ns, the job may fill a whole tree of namespaces. */
     if (job->s3 || job->settings->remote_ns != NULL ||
         site_storage_read(&run->here, job->remote ?: "", &remote, NULL) != ATL_OK ||
         site_storage_read(&run->here, run->plan->storage, &own, NULL) != ATL_OK)
-        return;
+        return NULL;
     const char *filled = name_namespace(job->settings->ns ?: remote->namespace_);
     const char *shown = name_namespace(own->namespace_);
     if (strcmp(filled, "/") != 0 && strcmp(filled, shown) != 0 &&
         !atl_text_begins(shown, atl_arena_format(&run->scratch, "%s/", filled)))
-        site_report_difference(run, "the sync job %s fills the namespace %s, but storage '%s' shows %s",
-                               run->plan->settings->sync, filled, run->plan->storage, shown);
+        return atl_arena_format(&run->scratch,
+                                "the sync job %s fills the namespace %s, but storage '%s' shows %s",
+                                run->plan->settings->sync, filled, run->plan->storage, shown);
+    return NULL;
 }
 
 void site_sync_review(struct site_run *run)
@@ -144,7 +149,9 @@ void site_sync_review(struct site_run *run)
     const char *name = run->plan->settings->sync;
     if (name == NULL || read_job(run, &job, NULL) != ATL_OK || job->settings == NULL)
         return; /* site_sync_check() reports that */
-    review_namespace(run, job);
+    const char *mismatch = site_sync_find_mismatch(run);
+    if (mismatch != NULL)
+        site_report_difference(run, "%s", mismatch);
     if (run->state->paused_schedule != NULL)
         return;
     if (job->last_failure != NULL)

@@ -154,6 +154,8 @@ enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *gue
     guest_run->has_copy = true;
     guest_run->copied = guest_run->backup;
     ATL_TRY(record_copy(run, guest_run, err));
+    if (guest_run->turn == 1)
+        ATL_TRY(site_guest_run_attach_old(guest_run, err));
     if (guest_run->turn == 1 && (guest_run->steps & SITE_STEP(SITE_COPY_AHEAD)) != 0)
         ATL_TRY(check_copy(guest_run, err));
     return guest_run->task != NULL ? ATL_OK : site_guest_hold(run, &guest_run->target, err);
@@ -254,7 +256,6 @@ enum atl_code site_step_finish(struct site_run *run, struct site_guest_run *gues
         site_guest_set_ha(&guest_run->target, member->runs ? "started" : "stopped", &error) != ATL_OK)
         site_report_note(run, "guest %" PRIu32 " is not under high availability: %s", guest_run->target.vmid,
                          error.text);
-    member->is_unsettled = false;
-    member->restoring = NULL;
+    site_guard_finish(member);
     return site_run_save(run, err);
 }

@@ -58,6 +58,8 @@ static enum atl_code pull_and_restore(struct site_run *run, enum site_step step,
 static enum atl_code carry_guests(struct site_run *run, struct atl_error *err)
 {
     ATL_TRY(check_guests(run, err));
+    if (run->verb == SITE_RETURN && has_step(run, SITE_BACKUP))
+        ATL_TRY(site_way_back_open(run, err));
     if (has_step(run, SITE_SWITCH))
         ATL_TRY(site_needs_carry(run, err));
     ATL_TRY(advance_all(run, SITE_ALL_GROUPS, SITE_BACKUP_AHEAD, err));
@@ -85,6 +87,15 @@ static void turn_back(struct site_run *run)
     }
 }
 
+/* Until the next backup and its pull, a recovery has only the copies here, and older backups. */
+static void end_return(struct site_run *run)
+{
+    struct atl_error error = {0};
+    site_run_back_up_returned(run);
+    if (site_sync_pull(run, &error) != ATL_OK)
+        site_report_note(run, "this site lacks the backups of the return: %s", error.text);
+}
+
 static enum atl_code move_guests(struct site_run *run, struct atl_error *err)
 {
     enum atl_code code = carry_guests(run, err);
@@ -95,12 +106,12 @@ static enum atl_code move_guests(struct site_run *run, struct atl_error *err)
 
     turn_back(run);
     ATL_TRY(start_groups(run, err));
-    ATL_TRY(code);
-
-    /* Until the next pull, a recovery would take the backups from before the move. */
     struct atl_error error = {0};
-    if (run->verb == SITE_RETURN && site_sync_pull(run, &error) != ATL_OK)
-        site_report_note(run, "this site lacks the backups of the return: %s", error.text);
+    if (site_way_back_close(run, &error) != ATL_OK)
+        site_report_note(run, "%s", error.text);
+    ATL_TRY(code);
+    if (run->verb == SITE_RETURN)
+        end_return(run);
     return site_run_has_moved(run) ? ATL_OK : site_sync_resume(run, err);
 }
 

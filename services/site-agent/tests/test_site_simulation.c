@@ -29,6 +29,8 @@ struct guest {
     const struct data *data; /* NULL: no guest, or one that a restore has torn */
     char *identity;          /* NULL: no guest */
     bool runs, is_held, has_tag;
+    bool has_snapshots, has_unsaved_disk; /* no backup has these */
+    int64_t started;
 };
 
 struct backup {
@@ -54,7 +56,7 @@ struct sim {
     unsigned int steps_left; /* until the kill */
 };
 
-static unsigned int counts[SITE_IS_OTHERS_COPY + 1], revivals;
+static unsigned int counts[SITE_VERDICTS], revivals, late_starts;
 
 static void require(const struct sim *sim, bool condition, const char *text)
 {
@@ -140,8 +142,10 @@ static void fence(struct sim *sim)
     for (size_t i = 0; !sim->is_lost && i < sim->state->n_members; i++) {
         Atoll__Recovery__V1__Member *member = sim->state->members[i];
         struct guest *old = guest_of(sim, THERE, member);
-        if (member->needs_fence && site_member_match(member, old->identity, false) == ATL_GUEST_SAME)
-            *old = (struct guest){old->data, old->identity, .is_held = true, .has_tag = true};
+        if (member->needs_fence && site_member_match(member, old->identity, false) == ATL_GUEST_SAME) {
+            old->runs = false;
+            old->is_held = old->has_tag = true;
+        }
         member->needs_fence = false;
     }
 }
@@ -151,7 +155,13 @@ struct trip {
     struct site_switch change;
     struct guest *source, *target;
     const struct backup *backup;
+    bool may_lose_snapshots;
 };
+
+static bool has_id(const struct trip *trip, const struct guest *guest, bool is_here)
+{
+    return guest->identity != NULL && site_guard_has_id(trip->member, guest->identity, is_here);
+}
 
 /* Returns the steps that remain after the survey. */
 static unsigned int survey(struct sim *sim, struct trip *trip)
@@ -160,10 +170,9 @@ static unsigned int survey(struct sim *sim, struct trip *trip)
     const unsigned int steps = site_plan_steps(trip->change.verb, trip->member, false);
     const bool is_here = trip->change.verb != SITE_RETURN;
     if ((steps & SITE_STEP(SITE_SWITCH)) == 0)
-        return site_member_match(trip->member, trip->target->identity, is_here) == ATL_GUEST_SAME ? steps : 0;
+        return has_id(trip, trip->target, is_here) ? steps : 0;
     trip->backup = recovers ? find_backup(sim, trip->member, trip->change.before) : NULL;
-    if (recovers ? trip->backup == NULL
-                 : site_member_match(trip->member, trip->source->identity, !is_here) != ATL_GUEST_SAME)
+    if (recovers ? trip->backup == NULL : !has_id(trip, trip->source, !is_here))
         return 0;
     if (trip->target->identity == NULL)
         return steps;
@@ -174,12 +183,13 @@ static unsigned int survey(struct sim *sim, struct trip *trip)
                                            is_here,
                                            recovers,
                                            recovers ? find_backup(sim, trip->member, 0)->row.ctime : 0,
-                                           trip->change.before};
+                                           trip->change.before,
+                                           trip->target->has_unsaved_disk,
+                                           trip->target->has_snapshots,
+                                           trip->may_lose_snapshots};
     const enum site_verdict verdict = site_guard_judge(trip->member, &occupant);
     counts[verdict]++;
-    if (verdict == SITE_IS_NEWER)
-        return steps & ~SITE_STEP(SITE_RESTORE);
-    return verdict == SITE_IS_COPY || verdict == SITE_MAY_BE_COPY ? steps : 0;
+    return site_guard_limit_steps(steps, verdict);
 }
 
 static void restore(struct sim *sim, const struct trip *trip)
@@ -187,6 +197,10 @@ static void restore(struct sim *sim, const struct trip *trip)
     if (trip->change.verb == SITE_MOVE)
         sim->pulled = sim->vault.count;
     require_other_copy(sim, trip->target);
+    require(sim, !trip->target->has_unsaved_disk, "a run overwrites a disk without a backup");
+    require(sim,
+            !trip->target->has_snapshots || trip->may_lose_snapshots || trip->change.verb == SITE_RECOVER,
+            "a run deletes snapshots without consent");
     require(sim, atl_text_is(trip->backup->data->owner, trip->member->identity),
             "a guest gets the data of another");
     require(sim,
@@ -200,39 +214,70 @@ static void restore(struct sim *sim, const struct trip *trip)
         trip->member->local_identity = trip->target->identity;
 }
 
-static void take_step(struct sim *sim, struct trip *trip, enum site_step step)
+/* In every other seed, a return has no namespace. The plan does not see the backups in that. */
+static void back_up_source(struct sim *sim, struct trip *trip)
+{
+    const uint32_t vmid = trip->member->vmid;
+    if (trip->change.verb != SITE_RETURN)
+        trip->backup = back_up(sim, trip->source, vmid, "Move");
+    else
+        trip->backup = back_up(sim, trip->source, sim->seed % 2 == 0 ? vmid + OFFSET : 0,
+                               atl_arena_format(&sim->arena, SITE_RETURN_NOTE, vmid));
+    trip->change.backup_time = trip->backup->row.ctime;
+}
+
+/* Someone may run the guest for a moment between its last backup and its lock. */
+static void lock_source(struct sim *sim, struct guest *source)
+{
+    if (draw(sim, 10) == 0) {
+        source->started = ++sim->now;
+        write_data(sim, source);
+        late_starts++;
+    }
+    source->is_held = source->has_tag = true;
+}
+
+static bool switch_guest(struct sim *sim, const struct trip *trip)
+{
+    const struct guest *source = trip->source;
+    if (trip->change.verb != SITE_RECOVER) {
+        if (!site_guard_may_switch((struct site_leaver){!source->runs, source->is_held, source->started,
+                                                        trip->change.backup_time}))
+            return false;
+        require(sim, includes(trip->target->data, source->data), "a move loses a write");
+    }
+    site_history_forget_copy(sim->state, trip->member);
+    site_guard_switch(trip->member, trip->change);
+    return true;
+}
+
+/* Returns false if the step fails. */
+static bool take_step(struct sim *sim, struct trip *trip, enum site_step step)
 {
     Atoll__Recovery__V1__Member *member = trip->member;
-    const bool is_back = trip->change.verb == SITE_RETURN;
     switch (step) {
     case SITE_RESCUE:
         if (trip->target->data != NULL)
             (void)back_up(sim, trip->target, member->vmid, SITE_RESCUE_NOTE);
-        member->needs_rescue = false;
+        site_guard_note_rescue(member, true);
         break;
     case SITE_BACKUP_AHEAD:
     case SITE_BACKUP:
-        trip->backup =
-            back_up(sim, trip->source, member->vmid + (is_back ? OFFSET : 0),
-                    is_back ? atl_arena_format(&sim->arena, SITE_RETURN_NOTE, member->vmid) : "Move");
-        trip->change.backup_time = trip->backup->row.ctime;
+        back_up_source(sim, trip);
         break;
     case SITE_COPY_AHEAD:
     case SITE_RESTORE:
         restore(sim, trip);
         break;
     case SITE_STOP:
-        pb_recovery_member_set_runs(member, true);
-        pb_recovery_member_set_is_unsettled(member, true);
+        site_guard_note_stop(member, true, false);
         trip->source->runs = trip->source->is_held = false;
         break;
     case SITE_LOCK:
-        trip->source->is_held = trip->source->has_tag = true;
+        lock_source(sim, trip->source);
         break;
     case SITE_SWITCH:
-        site_history_forget_copy(sim->state, member);
-        site_guard_switch(member, trip->change);
-        break;
+        return switch_guest(sim, trip);
     case SITE_RELEASE:
         trip->target->is_held = trip->target->has_tag = false;
         break;
@@ -244,9 +289,15 @@ static void take_step(struct sim *sim, struct trip *trip, enum site_step step)
                 "a guest runs twice");
         trip->target->runs = true;
         break;
+    case SITE_FINISH:
+        site_guard_finish(member);
+        if (trip->change.verb == SITE_RETURN && sim->steps_left > 0 && member->copy_time != 0)
+            (void)back_up(sim, trip->target, member->vmid, "");
+        break;
     default:
-        member->is_unsettled = member->is_unsettled && step != SITE_FINISH;
+        break;
     }
+    return true;
 }
 
 static void perform(struct sim *sim, enum site_verb verb, int64_t before)
@@ -257,7 +308,8 @@ static void perform(struct sim *sim, enum site_verb verb, int64_t before)
     refresh(sim, verb, before);
     sim->steps_left = draw(sim, 2) == 0 ? draw(sim, 30) : UINT32_MAX;
     for (size_t i = 0; i < sim->state->n_members; i++) {
-        struct trip trip = {sim->state->members[i], {.verb = verb, .before = before}, NULL, NULL, NULL};
+        struct trip trip = {sim->state->members[i], {.verb = verb, .before = before}, NULL, NULL, NULL,
+                            draw(sim, 2) == 0};
         trip.source = guest_of(sim, verb == SITE_RETURN ? HERE : THERE, trip.member);
         trip.target = guest_of(sim, verb == SITE_RETURN ? THERE : HERE, trip.member);
         const unsigned int steps = survey(sim, &trip);
@@ -268,8 +320,7 @@ static void perform(struct sim *sim, enum site_verb verb, int64_t before)
                 print_message("%" PRId64 ": %s of guest %" PRIu32 " (%s), before %" PRId64 ": %s\n", sim->now,
                               site_verb_names[verb], trip.member->vmid, trip.member->identity, before,
                               site_step_names[step]);
-            take_step(sim, &trip, step);
-            if (sim->steps_left-- == 0)
+            if (!take_step(sim, &trip, step) || sim->steps_left-- == 0)
                 return;
         }
     }
@@ -325,6 +376,10 @@ static void act_at_site(struct sim *sim, uint32_t index)
         create_guest(sim, guest);
     else if (choice < 5)
         sim->pulled = sim->vault.count;
+    else if (choice == 5 && guest->runs && draw(sim, 3) == 0)
+        guest->has_unsaved_disk = !guest->has_unsaved_disk;
+    else if (choice == 6 && guest->runs)
+        guest->has_snapshots = true;
     else if (guest->runs)
         (void)back_up(sim, guest, FIRST_ID + index, "");
 }
@@ -375,8 +430,8 @@ static void no_run_loses_data_or_mixes_guests(ATL_UNUSED void **state)
         atl_arena_done(&sim.arena);
     }
     for (size_t i = 0; first_seed != last_seed && i < ATL_COUNT(counts); i++)
-        assert_true((counts[i] > 0 || i == SITE_MAY_BE_COPY) &&
-                    revivals > 0); /* all guests have identities */
+        assert_true((counts[i] > 0 || i == SITE_MAY_BE_COPY) && revivals > 0 &&
+                    late_starts > 0); /* all guests have identities */
 }
 
 int main(int argc, char **argv)

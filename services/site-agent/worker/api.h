@@ -6,6 +6,7 @@
 #include "atoll/recovery/v1/recovery.atl.h"
 #include "atoll/site/v1/site.atl.h"
 #include "atoll/site/v1/view.atl.h"
+#include "atoll/start/v1/check.atl.h"
 #include "client/guest.h"
 #include "core/devices.h"
 #include "pure/collection.h"
@@ -82,6 +83,14 @@ ATL_MUST_CHECK enum atl_code site_api_list_nodes(const struct site_api *api,
 /* Lists the nodes that answer, the one with the most free memory first. */
 ATL_MUST_CHECK enum atl_code site_api_list_hosts(const struct site_api *api, struct site_hosts *ret_hosts,
                                                  struct atl_error *err);
+
+/* --- start_check.c --- */
+
+/* Runs the checks of a start for a guest that its node does not have yet. Errors: ATL_E_UNIMPLEMENTED. */
+ATL_MUST_CHECK enum atl_code site_guest_check_start(const struct site_guest *guest, const char *file,
+                                                    const struct site_devices *devices,
+                                                    const Atoll__Start__V1__Verdict **ret_verdict,
+                                                    struct atl_error *err);
 
 /* --- tokens.c --- */
 

@@ -169,6 +169,35 @@ static void check_source(struct move *move, bool is_running)
             add_problem(move, "an import puts all disks on one storage");
 }
 
+static void add_warning(struct move *move, const char *text)
+{
+    pb_site_move_proposal_add_warnings(move->proposal, &move->scratch, NULL, text);
+}
+
+/* A guest that runs would be down at both sites. A stopped one may move, and be corrected there. */
+static void check_start(struct move *move, const struct site_guest_settings *settings,
+                        const struct site_devices *devices, bool is_running)
+{
+    struct atl_arena *arena = &move->scratch;
+    const struct site_guest arrival = {&move->to.api, move->guest.type, move->proposal->target_node,
+                                       move->proposal->target_vmid, NULL};
+    const Atoll__Start__V1__Verdict *verdict = NULL;
+    struct atl_error error = {0};
+    if (settings->vm != NULL ? settings->vm->template_ : settings->ct->template_)
+        return;
+    const enum atl_code code = site_guest_check_start(&arrival, site_guest_settings_to_file(settings, arena),
+                                                      devices, &verdict, &error);
+    if (code != ATL_OK) {
+        (is_running && code != ATL_E_UNIMPLEMENTED ? add_problem : add_warning)(
+            move, atl_arena_format(arena, "node %s cannot check the start: %s", arrival.node, error.text));
+        return;
+    }
+    for (size_t i = 0; i < verdict->n_faults; i++)
+        (is_running ? add_problem : add_warning)(
+            move,
+            atl_arena_format(arena, "it could not start on node %s: %s", arrival.node, verdict->faults[i]));
+}
+
 static enum atl_code open_ends(struct atl_oneshot *call, struct move *move, struct atl_error *err)
 {
     ATL_TRY(open_end(call, move, move->in->from, &move->from, err));
@@ -208,9 +237,11 @@ static enum atl_code prepare_move(struct atl_oneshot *call, struct move *move, s
     ATL_TRY(propose_id(move, err));
     if (move->is_import)
         return propose_address(move, &move->from, move->from.gateway, err);
-    return move->proposal->target_node != NULL
-               ? propose_address(move, &move->to, move->proposal->target_node, err)
-               : ATL_OK;
+    if (move->proposal->target_node == NULL)
+        return ATL_OK;
+    if (move->proposal->n_problems == 0)
+        check_start(move, &settings, &devices, is_running);
+    return propose_address(move, &move->to, move->proposal->target_node, err);
 }
 
 static enum atl_code start_migration(struct move *move, const char *token, const char **ret_upid,
@@ -310,7 +341,7 @@ static void check_import(struct move *move)
         if (strcmp(level, "error") == 0)
             add_problem(move, text);
         else if (strcmp(level, "warning") == 0)
-            pb_site_move_proposal_add_warnings(move->proposal, arena, NULL, text);
+            add_warning(move, text);
     }
 }
 
@@ -401,6 +432,8 @@ static enum atl_code move_guest(struct atl_oneshot *call, const Atoll__Site__V1_
                  "guest %" PRIu32 " becomes %" PRIu32 " on node %s of site '%s'; storages %s; networks %s",
                  in->vmid, proposal->target_vmid, proposal->target_node, in->to ?: SITE_LOCAL,
                  proposal->target_storage, proposal->target_bridge ?: "none");
+    for (size_t i = 0; i < proposal->n_warnings; i++)
+        atl_task_warn(call->task, "%s", proposal->warnings[i]);
     if (move.tunnel.guest != NULL)
         return site_tunnel_transfer(&move.tunnel, find_actor(&move.to), &move.address, move.fingerprint, err);
     return transfer_guest(call->task, &move, err);

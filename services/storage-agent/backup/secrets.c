@@ -4,8 +4,11 @@
 #include <string.h>
 
 #include "atoll/storage/v1/key.msg.h"
+#include "atoll/storage/v1/namespace.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "backup/server.h"
 #include "bus/handlers.h"
+#include "pure/storage_types.h"
 
 struct reading {
     struct storage_config *config;
@@ -81,9 +84,46 @@ static void handle_list_keys(struct storage_agent *agent, struct atl_request *re
     storage_job_end(job);
 }
 
+static enum atl_code handle_add_namespace(struct storage_agent *agent, struct atl_request *request,
+                                          const Atoll__Storage__V1__AddNamespaceRequest *in,
+                                          struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct storage_config config = {0};
+    const struct storage_definition *parent = NULL;
+    ATL_TRY(storage_read_config(agent, arena, &config, err));
+    storage_read_secrets(agent, &config, arena);
+    ATL_TRY(storage_config_require(&config, in->storage, &parent, err));
+    if (atl_storage_type_of(parent->type_name)->kind != ATL_STORAGE_BACKUP_SERVER)
+        return atl_fail(err, ATL_E_INVALID, "storage", "storage '%s' is not of type pbs", in->storage);
+
+    const Atoll__Storage__V1__Config *old = storage_settings(parent);
+    const bool is_top = old->namespace_ == NULL || strcmp(old->namespace_, "/") == 0;
+    Atoll__Storage__V1__CreateRequest *create = pb_storage_create_request_new(arena);
+    Atoll__Storage__V1__Config *settings = create->config = pb_storage_config_new(arena);
+    create->storage = in->name;
+    pb_storage_create_request_set_type(create, parent->type_name);
+    settings->namespace_ = is_top ? in->name : atl_arena_format(arena, "%s/%s", old->namespace_, in->name);
+    settings->server = old->server;
+    settings->has_port = old->has_port;
+    settings->port = old->port;
+    settings->fingerprint = old->fingerprint;
+    settings->datastore = old->datastore;
+    settings->username = old->username;
+    settings->nodes = old->nodes;
+    settings->bwlimit = old->bwlimit;
+    pb_storage_config_set_password(settings, parent->secrets.password);
+    pb_storage_config_set_encryption_key(settings, parent->secrets.key ?: old->encryption_key);
+    pb_storage_config_set_master_pubkey(settings, parent->secrets.master_pubkey);
+    storage_rpc_create(agent, request, create);
+    return ATL_OK;
+}
+
+ATL_HANDLERS(storage_v1_StorageNamespaces, struct storage_agent, .AddNamespace_try = handle_add_namespace);
 ATL_HANDLERS(storage_v1_StorageKeys, struct storage_agent, .ListKeys = handle_list_keys);
 
 void storage_serve_keys(struct storage_agent *agent)
 {
     ATL_SERVE(agent->bus, storage_v1_StorageKeys, agent);
+    ATL_SERVE(agent->bus, storage_v1_StorageNamespaces, agent);
 }

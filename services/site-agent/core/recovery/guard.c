@@ -12,7 +12,7 @@ const Atoll__Storage__V1__ContentRow *site_guard_find_backup(
                                         member, NULL};
     const Atoll__Storage__V1__ContentRow *own = site_plan_choose_backup(backups, choice);
 
-    /* A return leaves its last backup under the id that the guest had here. */
+    /* A return without a namespace leaves its last backup under the id that the guest had here. */
     choice.vmid += id_offset;
     choice.note = atl_arena_format(arena, SITE_RETURN_NOTE, member->vmid);
     const Atoll__Storage__V1__ContentRow *returned = site_plan_choose_backup(backups, choice);
@@ -31,7 +31,52 @@ enum site_verdict site_guard_judge(const Atoll__Recovery__V1__Member *member,
     if (occupant->comes_from_backup && member->copy_time > occupant->newest_backup)
         return occupant->before == 0 || member->copy_time < occupant->before ? SITE_IS_NEWER
                                                                              : SITE_IS_ONLY_COPY;
+    if (occupant->has_unsaved_disk)
+        return SITE_HAS_ONLY_DISK;
+    /* A recovery must not wait for that consent. */
+    if (occupant->has_snapshots && !occupant->comes_from_backup && !occupant->may_lose_snapshots)
+        return SITE_HAS_SNAPSHOTS;
     return match == ATL_GUEST_SAME ? SITE_IS_COPY : SITE_MAY_BE_COPY;
+}
+
+unsigned int site_guard_limit_steps(unsigned int steps, enum site_verdict verdict)
+{
+    if (verdict == SITE_IS_NEWER)
+        return steps & ~(SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_LIVE_RESTORE));
+    return verdict == SITE_IS_COPY || verdict == SITE_MAY_BE_COPY ? steps : 0;
+}
+
+bool site_guard_has_id(const Atoll__Recovery__V1__Member *member, const char *identity, bool is_here)
+{
+    return site_member_match(member, identity, is_here) != ATL_GUEST_OTHER;
+}
+
+/* A locked guest cannot be backed up, so someone may have started it before the lock. */
+bool site_guard_may_switch(struct site_leaver leaver)
+{
+    return leaver.is_stopped && leaver.is_locked && leaver.last_start < leaver.last_backup;
+}
+
+void site_guard_note_stop(Atoll__Recovery__V1__Member *member, bool runs, bool has_ha)
+{
+    if (member->is_unsettled)
+        return;
+    pb_recovery_member_set_has_ha(member, has_ha);
+    pb_recovery_member_set_runs(member, runs);
+    pb_recovery_member_set_is_unsettled(member, true);
+}
+
+void site_guard_note_rescue(Atoll__Recovery__V1__Member *member, bool has_ended)
+{
+    pb_recovery_member_set_needs_fence(member, !has_ended);
+    if (has_ended)
+        member->needs_rescue = false;
+}
+
+void site_guard_finish(Atoll__Recovery__V1__Member *member)
+{
+    member->is_unsettled = false;
+    member->restoring = NULL;
 }
 
 /* An intruder may have stopped it, and a site that shuts down stops all its guests. */
@@ -58,7 +103,7 @@ bool site_guard_is_member(const Atoll__Recovery__V1__Member *member,
                           const Atoll__Cluster__V1__ResourcesRow *row, bool is_here)
 {
     return row != NULL && atl_text_is(row->type, member->type) &&
-           site_member_match(member, row->identity, is_here) != ATL_GUEST_OTHER;
+           site_guard_has_id(member, row->identity, is_here);
 }
 
 const char *site_guard_watch(const Atoll__Recovery__V1__Member *member, struct site_pair pair)

@@ -19,6 +19,9 @@ struct site_occupant {
     bool comes_from_backup; /* the run is no move, and these two are set: */
     int64_t newest_backup;
     int64_t before;
+    bool has_unsaved_disk; /* no backup has it, and the restore would replace it */
+    bool has_snapshots;
+    bool may_lose_snapshots; /* the user has allowed that */
 };
 
 enum site_verdict {
@@ -28,9 +31,34 @@ enum site_verdict {
     SITE_IS_ONLY_COPY, /* it is newer than all backups and than `before` */
     SITE_IS_STRANGER,
     SITE_IS_OTHERS_COPY,
+    SITE_HAS_ONLY_DISK,
+    SITE_HAS_SNAPSHOTS,
+    SITE_VERDICTS,
 };
 enum site_verdict site_guard_judge(const Atoll__Recovery__V1__Member *member,
                                    const struct site_occupant *occupant);
+
+/* Returns the steps that a guest takes after this verdict. */
+unsigned int site_guard_limit_steps(unsigned int steps, enum site_verdict verdict);
+/* False if the id at one end of a run belongs to another guest now. */
+bool site_guard_has_id(const Atoll__Recovery__V1__Member *member, const char *identity, bool is_here);
+
+/* The guest that a move or a return leaves behind, just before the switch. The times are those of its site.
+ */
+struct site_leaver {
+    bool is_stopped, is_locked;
+    int64_t last_start; /* 0: none */
+    int64_t last_backup;
+};
+/* True if its last backup has all its writes. */
+bool site_guard_may_switch(struct site_leaver leaver);
+
+/* Records the state of a guest before a run stops it, unless an earlier run has. */
+void site_guard_note_stop(Atoll__Recovery__V1__Member *member, bool runs, bool has_ha);
+/* Records that the old guest is unlocked for its protected backup, or that it has that backup and its lock.
+ */
+void site_guard_note_rescue(Atoll__Recovery__V1__Member *member, bool has_ended);
+void site_guard_finish(Atoll__Recovery__V1__Member *member);
 
 struct site_switch {
     enum site_verb verb;
