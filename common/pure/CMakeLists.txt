@@ -8,7 +8,7 @@ atl_core(atl_pure archive_name.c audit.c retention.c base.c coded.c error.c aren
 
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 atl_core(atl_identity roles.c acl.c acl_text.c acl_check.c assertion.c ticket.c logouts.c base64.c digest.c retired.c
-  collection.c collection_change.c former_guest.c isolate.c leader.c site_proof.c
+  collection.c collection_change.c former_guest.c isolate.c leader.c seats.c site_proof.c
   LIBS atl_pure atl_proto PkgConfig::CRYPTO)
 
 atl_core(atl_ties ties.c LIBS atl_identity atl_pure atl_proto)

@@ -71,6 +71,13 @@ struct atl_rule { /* one role for one subject on one path */
     bool propagate;
 };
 
+/* The right of a user on a desktop. pure/seats.h derives it, so user.cfg does not have it. */
+struct atl_seat {
+    const char *user;
+    const char *path;  /* "/vms/100" */
+    const char *group; /* the user must be in it */
+};
+
 struct atl_acl_index;
 
 /* All arrays are sorted by id (rules: path, kind, subject, role). Everything lives in the arena. */
@@ -86,7 +93,9 @@ struct atl_acl {
     size_t user_count, token_count, group_count, pool_count, role_count, rule_count, unknown_count;
     size_t user_capacity, token_capacity, group_capacity, pool_capacity, role_capacity, rule_capacity,
         unknown_capacity;
-    struct atl_acl_index *index; /* built by atl_acl_build_index(), NULL while being changed */
+    struct atl_acl_index *index;  /* built by atl_acl_build_index(), NULL while being changed */
+    const struct atl_seat *seats; /* sorted by user; borrowed from the authorizer, and absent after a parse */
+    size_t seat_count;
 };
 
 /* --- text
@@ -135,6 +144,8 @@ void atl_acl_remove_guest(struct atl_acl *acl, uint32_t vmid);
 
 /* Returns the tokens of a user, which follow each other in acl->tokens. */
 const struct atl_token *atl_acl_tokens_of(const struct atl_acl *acl, const char *user, size_t *ret_count);
+/* Returns the seats of a user, also those whose group lacks the user. */
+const struct atl_seat *atl_acl_seats_of(const struct atl_acl *acl, const char *user, size_t *ret_count);
 /* Returns the stamp of a user or token id, or 0 if there is no such entry. */
 uint64_t atl_acl_stamp(const struct atl_acl *acl, const char *id);
 /* Returns the privileges of a built-in or custom role, or 0 if there is no such role. */
@@ -210,8 +221,8 @@ struct atl_granted {
 /*
  * Returns the subject's privileges on a path. The deepest path with rules for the subject wins. On that path,
  * the user's rules win over group rules, and NoAccess removes all privileges. Members of a pool also get the
- * privileges on /pool/ID. A path that is not in the form of atl_acl_path() only inherits. Costs one hash
- * lookup per path component.
+ * privileges on /pool/ID. A seat adds the role of a desktop's user. A path that is not in the form of
+ * atl_acl_path() only inherits. Costs one hash lookup per path component, and one binary search in the seats.
  */
 struct atl_granted atl_subject_granted(struct atl_subject *subject, const char *path);
 

@@ -35,6 +35,7 @@ struct atl_acl_index {
     size_t node_count;
     uint64_t path_lengths; /* one bit for each length, modulo 64, that a path with rules has */
     bool has_guests;
+    atl_privs seat_privs;
     atl_privs *rule_privs;  /* privileges of each rule's role */
     bool *rule_none;        /* the rule's role is NoAccess */
     bool *rule_administers; /* it is Administrator */
@@ -126,6 +127,7 @@ void atl_acl_build_index(struct atl_acl *acl)
     struct atl_acl_index *index = atl_arena_new(acl->arena, struct atl_acl_index);
     index_rules(acl, index);
     index_pools(acl, index);
+    index->seat_privs = atl_builtin_role(ATL_DESKTOP_ROLE)->privs;
     acl->index = index;
 }
 
@@ -138,6 +140,16 @@ const struct atl_pool *atl_acl_pool_of(const struct atl_acl *acl, bool storage, 
     const struct slot *slot = storage ? table_slot(index->storages, index->storage_mask, id, strlen(id))
                                       : table_slot(index->guests, index->guest_mask, id, strlen(id));
     return slot->key == NULL ? NULL : &acl->pools[slot->value];
+}
+
+const struct atl_seat *atl_acl_seats_of(const struct atl_acl *acl, const char *user, size_t *ret_count)
+{
+    const size_t first = ATL_SEEK(at, acl->seat_count, strcmp(acl->seats[at].user, user) < 0);
+    size_t end = first;
+    while (end < acl->seat_count && strcmp(acl->seats[end].user, user) == 0)
+        end++;
+    *ret_count = end - first;
+    return end > first ? &acl->seats[first] : NULL;
 }
 
 /* --- the subject
@@ -154,7 +166,8 @@ struct outcome { /* result of one path's rules for one subject */
 struct atl_subject_memo { /* two per path: for the user, for the token */
     struct outcome exact;
     struct outcome below;
-    struct outcome desktop; /* the user's rule on a desktop, which replaces no other rule */
+    struct outcome
+        desktop; /* the user's rule on a desktop, which replaces no other rule; older nodes need it */
     bool known;
 };
 
@@ -275,6 +288,30 @@ static void add_desktop(struct outcome *result, const struct atl_subject_memo *m
     result->granted.propagate |= memo->desktop.granted.propagate;
 }
 
+static bool has_seat(const struct atl_subject *subject, const char *path)
+{
+    size_t count = 0;
+    const struct atl_seat *seats = atl_acl_seats_of(subject->acl, subject->user, &count);
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(seats[i].path, path) == 0 && in_groups(subject, seats[i].group))
+            return true;
+    return false;
+}
+
+/* A seat acts like that rule. */
+static void add_seat(struct outcome *result, const struct atl_subject *subject, const char *path, bool token)
+{
+    if (subject->acl->seat_count == 0 || token || !atl_text_begins(path, "/vms/") || !has_seat(subject, path))
+        return;
+    if (result->none && result->length == strlen(path))
+        return;
+    const atl_privs privs = subject->acl->index->seat_privs;
+    if (result->none)
+        *result = (struct outcome){.hit = true};
+    result->granted.privs |= privs;
+    result->granted.propagate |= privs;
+}
+
 /* Walks from "/" down to the path; the deepest rules win. From "/", only Administrator reaches the sites. */
 static struct outcome evaluate_path(struct atl_subject *subject, const char *path, bool token)
 {
@@ -299,6 +336,7 @@ static struct outcome evaluate_path(struct atl_subject *subject, const char *pat
             break;
         length = (size_t)(strchrnul(path + (length == 1 ? 1 : length + 1), '/') - path);
     }
+    add_seat(&result, subject, path, token);
     if (result.none)
         result.granted = (struct atl_granted){0};
     return result;

@@ -58,6 +58,7 @@ foreach(format form params property guest sections json remote rows)
 endforeach()
 
 atl_unit_test(test_acl test_acl.c LIBS atl_identity atl_pure atl_proto)
+atl_unit_test(test_seats test_seats.c LIBS atl_identity atl_pure atl_proto)
 atl_unit_test(test_identity test_identity.c LIBS atl_identity)
 atl_unit_test(test_collection test_collection.c LIBS atl_identity atl_pure atl_proto)
 atl_unit_test(test_ip test_ip.c LIBS atl_pure)

@@ -44,6 +44,8 @@ struct atl_authorizer {
     struct atl_arena arena; /* holds acl and the subjects */
     struct atl_acl *acl;
     size_t acl_bytes; /* its part of the arena */
+    struct atl_seats seats;
+    bool has_outdated_seats;
     struct node_keys nodes[NODES_MAX];
     size_t node_count;
     struct atl_buf logouts;
@@ -62,12 +64,20 @@ static int64_t wall_clock(const struct atl_authorizer *authorizer)
 
 /* --- updates --- */
 
+/* The subjects keep nothing about seats, so they stay valid. */
+static void lend_seats(struct atl_authorizer *authorizer)
+{
+    authorizer->acl->seats = authorizer->seats.items;
+    authorizer->acl->seat_count = authorizer->seats.count;
+}
+
 static void load_users(struct atl_authorizer *authorizer, const char *bytes, size_t size)
 {
     atl_arena_done(&authorizer->arena);
     memset(authorizer->subject_cache, 0, SUBJECT_SLOTS * sizeof authorizer->subject_cache[0]);
     authorizer->acl = atl_acl_parse(bytes, size, &authorizer->arena, NULL);
     authorizer->acl_bytes = authorizer->arena.used_bytes;
+    lend_seats(authorizer);
 }
 
 static void remove_node_keys(struct atl_authorizer *authorizer, const char *node)
@@ -118,6 +128,19 @@ void atl_authorizer_update(struct atl_authorizer *authorizer, const char *path, 
         load_node_keys(authorizer, path + strlen(KEY_FOLDER), bytes, size);
     else if (strcmp(path, ATL_LOGOUTS_FILE) == 0)
         load_logouts(authorizer, bytes, size);
+    else if (!authorizer->has_outdated_seats)
+        authorizer->has_outdated_seats = atl_seats_depend_on(&authorizer->seats, path, bytes, size);
+}
+
+bool atl_authorizer_derive_seats(struct atl_authorizer *authorizer, atl_seat_files_fn *list_files, void *user)
+{
+    if (!authorizer->has_outdated_seats)
+        return false;
+    const uint64_t before = authorizer->seats.hash;
+    authorizer->has_outdated_seats = false;
+    atl_seats_read(&authorizer->seats, list_files, user);
+    lend_seats(authorizer);
+    return authorizer->seats.hash != before;
 }
 
 void atl_authorizer_set_revision(struct atl_authorizer *authorizer, struct atl_revision revision)
@@ -145,9 +168,20 @@ static void on_file(const char *path, const struct atl_file *file, void *user)
     atl_authorizer_update(user, path, file != NULL ? file->bytes : NULL, file != NULL ? file->size : 0);
 }
 
+static void on_seat_file(const char *path, const struct atl_file *file, void *seats)
+{
+    atl_seats_add(seats, path, file->bytes, file->size);
+}
+
+static void list_cached_files(struct atl_seats *seats, const char *prefix, void *tree_cache)
+{
+    atl_tree_cache_each(tree_cache, prefix, on_seat_file, seats);
+}
+
 static void on_batch(void *user)
 {
     struct atl_authorizer *authorizer = user;
+    (void)atl_authorizer_derive_seats(authorizer, list_cached_files, authorizer->tree_cache);
     atl_authorizer_set_revision(authorizer, atl_tree_cache_revision(authorizer->tree_cache));
 }
 
@@ -160,11 +194,9 @@ struct atl_authorizer *atl_authorizer_new(struct atl_bus *bus, struct atl_tree_c
     authorizer->subject_cache = atl_alloc0(SUBJECT_SLOTS * sizeof authorizer->subject_cache[0]);
     load_users(authorizer, "", 0);
     if (tree_cache != NULL) {
-        static const char *const paths[] = {"user.cfg", KEY_FOLDER, ATL_LOGOUTS_FILE};
-        for (size_t i = 0; i < ATL_COUNT(paths); i++) {
-            atl_tree_cache_each(tree_cache, paths[i], on_file, authorizer);
-            atl_tree_cache_on_change(tree_cache, paths[i], on_file, authorizer);
-        }
+        atl_tree_cache_each(tree_cache, "", on_file, authorizer);
+        (void)atl_authorizer_derive_seats(authorizer, list_cached_files, tree_cache);
+        atl_tree_cache_on_change(tree_cache, "", on_file, authorizer);
         atl_tree_cache_on_batch(tree_cache, on_batch, authorizer);
         authorizer->revision = atl_tree_cache_revision(tree_cache);
     }
@@ -181,6 +213,7 @@ void atl_authorizer_free(struct atl_authorizer **pointer)
     if (authorizer == NULL)
         return;
     atl_arena_done(&authorizer->arena);
+    atl_seats_done(&authorizer->seats);
     atl_buf_done(&authorizer->logouts);
     free(authorizer->verified);
     free(authorizer->subject_cache);

@@ -14,6 +14,7 @@
 #include "bus/bus.h"
 #include "pure/acl.h"
 #include "pure/logouts.h"
+#include "pure/seats.h"
 #include "tree/cache.h"
 
 #define ATL_AUTHORIZER_PREFIXES "user.cfg", ".state/key/", ".state/directory/", ATL_LOGOUTS_FILE
@@ -21,16 +22,18 @@
 struct atl_authorizer;
 
 /*
- * tree_cache must cover ATL_AUTHORIZER_PREFIXES. If it is NULL, the owner calls atl_authorizer_update(). bus
- * may be NULL in tests.
+ * tree_cache must cover ATL_AUTHORIZER_PREFIXES, and also ATL_SEAT_PREFIXES if the user of a desktop calls
+ * the service. If it is NULL, the owner calls atl_authorizer_update(). bus may be NULL in tests.
  */
 struct atl_authorizer *atl_authorizer_new(struct atl_bus *bus, struct atl_tree_cache *tree_cache);
 void atl_authorizer_free(struct atl_authorizer **authorizer);
 
-/* Applies a change of "user.cfg", ".state/key/NODE" or the list of logouts, and ignores other paths. bytes
- * NULL: deleted. */
+/* Notes a change of any file. bytes NULL: deleted. */
 void atl_authorizer_update(struct atl_authorizer *authorizer, const char *path, const char *bytes,
                            size_t size);
+/* Without a tree cache: ends a batch of changes, before the revision. True if the seats have changed. */
+bool atl_authorizer_derive_seats(struct atl_authorizer *authorizer, atl_seat_files_fn *list_files,
+                                 void *user);
 /* Sets the current revision and rechecks the requests that wait for it. */
 void atl_authorizer_set_revision(struct atl_authorizer *authorizer, struct atl_revision revision);
 /* Without a tree cache: sets the callback that reports whether updates have stopped. NULL: never. */

@@ -17,6 +17,7 @@
 #include "io/process.h"
 #include "metrics/metrics.h"
 #include "mount/mount.h"
+#include "pure/text.h"
 #include "sites/sites.h"
 #include "tree/drivers/backend_options.h"
 #include "view/status_relay.h"
@@ -33,9 +34,19 @@ static void update_authorizer(const char *path, const struct config_file *file, 
                           file != NULL ? file->size : 0);
 }
 
+static void list_seat_files(struct atl_seats *seats, const char *prefix, void *store)
+{
+    const struct config_tree *tree = config_store_ahead(store);
+    for (size_t at = config_tree_seek(tree, prefix);
+         at < tree->count && atl_text_begins(tree->files[at]->path, prefix); at++)
+        atl_seats_add(seats, tree->files[at]->path, tree->files[at]->bytes, tree->files[at]->size);
+}
+
 static void advance_authorizer(void *user)
 {
     struct config_service *config = user;
+    if (atl_authorizer_derive_seats(config->authorizer, list_seat_files, config->store))
+        config_events_seats(config->events);
     atl_authorizer_set_revision(config->authorizer, config_store_revision(config->store));
 }
 

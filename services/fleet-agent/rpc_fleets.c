@@ -194,7 +194,7 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
         return ATL_OK;
     atl_oneshot_warn(call, atl_arena_format(call->arena, "%s loses the right on guest %" PRIu32, before.user,
                                             before.vmid));
-    return fleet_desktop_revoke(call, &before, err);
+    return member->has_rule ? fleet_desktop_revoke(call, &before, err) : ATL_OK;
 }
 
 ATL_ONESHOT(fleet_v1_Fleets_List) = {.answer = list_fleets};

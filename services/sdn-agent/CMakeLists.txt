@@ -4,7 +4,7 @@ atl_core(sdn_agent_core core/interfaces.c core/option.c core/show.c core/plan.c 
 target_include_directories(sdn_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_library(sdn_agent_drivers drivers/netlink.c drivers/nft.c drivers/nft_session.c drivers/conntrack.c
   LIBS sdn_agent_core atl_os PkgConfig::MNL PkgConfig::CONNTRACK)
-atl_service(sdn-agent main.c sdn.c record.c dhcp.c push.c rpc.c LIBS sdn_agent_drivers atl_store_client)
+atl_service(sdn-agent main.c sdn.c record.c dhcp.c lease_release.c push.c rpc.c LIBS sdn_agent_drivers atl_store_client)
 add_subdirectory(nft)
 add_subdirectory(core/host)
 add_subdirectory(host)

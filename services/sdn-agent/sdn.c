@@ -12,6 +12,7 @@
 #include "core/zones/address.h"
 #include "io/lock.h"
 #include "io/log.h"
+#include "lease_release.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
 #include "tree/cache_text.h"
@@ -173,8 +174,9 @@ static void run_plan(struct sdn *sdn, const struct sdn_plan *plan, struct atl_ar
         sdn->last_failure_hash = 0;
 }
 
-/* Reads the links itself if `links` is empty. */
-static void serve_guests(struct sdn *sdn, struct sdn_links links, struct atl_arena *arena)
+/* Reads the links itself if `links` is empty. bridges may be NULL. */
+static void serve_guests(struct sdn *sdn, const struct sdn_bridge_configs *bridges, struct sdn_links links,
+                         struct atl_arena *arena)
 {
     struct sdn_state state = {.links = links};
     struct sdn_ports ports = {0};
@@ -183,6 +185,8 @@ static void serve_guests(struct sdn *sdn, struct sdn_links links, struct atl_are
     read_ports(sdn, arena, &ports);
     sdn_addresses_serve_dhcp(sdn->addresses, &state.links);
     sdn_ports_repair(sdn->ports, &ports, &state.links);
+    if (bridges != NULL && sdn->tree_cache != NULL && atl_tree_cache_ready(sdn->tree_cache))
+        sdn_release_leases(sdn, bridges, &ports, &state.links);
 }
 
 const struct sdn_bridge_configs *sdn_read_bridges(const struct sdn *sdn, struct sdn_file *file,
@@ -209,7 +213,7 @@ void sdn_reconcile(struct sdn *sdn)
     enum atl_code code = sdn_read_interfaces(sdn->options->interfaces, &arena, &file, &err);
     if (code != ATL_OK) {
         log_failure(sdn, "reading the interfaces", &err); /* leave the bridges unchanged */
-        serve_guests(sdn, state.links, &arena);
+        serve_guests(sdn, NULL, state.links, &arena);
         return;
     }
     sdn_bridge_configs_read(&file, &arena, &bridge_configs);
@@ -223,7 +227,7 @@ void sdn_reconcile(struct sdn *sdn)
     }
     sdn_plan_build(&bridge_configs, &state, &sdn->paths, &arena, &plan);
     run_plan(sdn, &plan, &arena);
-    serve_guests(sdn, plan.count == 0 ? state.links : (struct sdn_links){0}, &arena);
+    serve_guests(sdn, &bridge_configs, plan.count == 0 ? state.links : (struct sdn_links){0}, &arena);
 }
 
 static void on_period(void *user)
@@ -302,7 +306,7 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
     ATL_TRY(open_host(sdn, program->run_dir, program->state_dir, err));
     sdn->tree_cache = atl_tree_cache_open(
         sdn->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "nodes/", "sdn/", "priv/sdn/", ".state/sdn/",
-                                        SDN_ROTATION_PATH, SDN_FIREWALL_PREFIXES, NULL});
+                                        SDN_ROTATION_PATH, SDN_FIREWALL_PREFIXES, ATL_SEAT_PREFIXES, NULL});
     sdn->edits = atl_edits_new(sdn->bus, sdn->tree_cache);
     sdn->authorizer = atl_authorizer_new(sdn->bus, sdn->tree_cache);
     sdn->cluster = atl_cluster_open(&(const struct atl_cluster_options){.bus = sdn->bus,
@@ -331,6 +335,7 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
 static void close_host(struct sdn *sdn)
 {
     sdn_dhcp_free(&sdn->dhcp);
+    atl_buf_done(&sdn->leasing_ports);
     if (sdn->host != NULL)
         sdn->driver->close(sdn->host);
     sdn_record_done(&sdn->record);

@@ -67,7 +67,8 @@ struct sdn {
     void *host; /* the driver's state */
     struct sdn_record record;
     struct sdn_dhcp *dhcp;
-    char *state_folder; /* STATE/sdn-agent */
+    struct atl_buf leasing_ports; /* of lease_release.c */
+    char *state_folder;           /* STATE/sdn-agent */
     struct sdn_dhcp_paths paths;
     struct atl_watch *events;
     struct atl_timer *period;

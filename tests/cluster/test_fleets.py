@@ -335,7 +335,7 @@ class Fleets(unittest.TestCase):
         self.await_members("own", "abandoned")
         archive = self.rest.get("/nodes/n3/storage/shared/content", content="backup", vmid=card["vmid"])[0]["volid"]
         self.perform("/nodes/n3/lxc", vmid=card["vmid"], ostemplate=archive, restore=1, storage="shared")
-        self.atoll("desktop assign own own-1 ann@pve")
+        self.await_members("own", "stopped")
         self.assertEqual(self.shell(self.connect(ann, "own"), "cat /var/mine"), "kept\n")
 
     def test_11b_a_personal_desktop_depends_neither_on_the_file_nor_on_the_owner(self) -> None:
@@ -355,7 +355,7 @@ class Fleets(unittest.TestCase):
         self.assertEqual(self.shell(self.connect(ben, "safe"), "cat /var/mine"), "kept\n")
         self.rest.put("/access/users/ben@pve", groups="")
         self.addCleanup(self.rest.put, "/access/users/ben@pve", groups="class")
-        wait_for("the loss of the right", LIMIT_S, lambda: not ben.get("/cluster/resources", type="vm"), 1)
+        self.assertEqual(ben.get("/cluster/resources", type="vm"), [])
         self.rest.put(f"{DESKTOPS}/safe", owner="root@pam")
 
     def test_12_the_leaders_node_dies(self) -> None:

@@ -40,7 +40,7 @@ REASONS = {
         sdn.Vnets Delete
         sdn.Zones Delete
         site.Sites Delete""",
-    "It removes a group and its permissions. Its users keep their desktops.": """
+    "It removes a group and its permissions. The desktops of its users stay.": """
         access.Access DeleteGroup""",
     "It ends a credential, and a new one can take its place.": """
         access.Access Logout DeleteToken

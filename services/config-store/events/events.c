@@ -79,6 +79,14 @@ void config_events_file(struct config_events *events, const char *path, const st
     config_tracker_file(events->tracker, path, file);
 }
 
+void config_events_seats(struct config_events *events)
+{
+    if (events == NULL || events->tracker == NULL)
+        return;
+    events->access_changed = true;
+    config_journal_expect_access(events->journal);
+}
+
 void config_events_commit(struct config_events *events)
 {
     if (events == NULL)

@@ -16,6 +16,8 @@ void config_events_free(struct config_events **events);
 /* The view reports each change after it has applied it. events is NULL during the start of the service. */
 void config_events_push(struct config_events *events, const Atoll__Store__V1__PushRequest *push);
 void config_events_file(struct config_events *events, const char *path, const struct config_file *file);
+/* Notes that a right on a desktop has changed, before config_events_commit(). */
+void config_events_seats(struct config_events *events);
 void config_events_commit(struct config_events *events);
 
 /* Returns the state of this node's services. The rows live in the arena. */

@@ -55,6 +55,8 @@ static struct atl_list interesting_paths(const struct atl_acl *acl, const char *
         atl_list_add(&paths, always[i], arena);
     for (size_t i = 0; i < acl->rule_count; i++)
         atl_list_append(&paths, acl->rules[i].path, arena);
+    for (size_t i = 0; i < acl->seat_count; i++)
+        atl_list_append(&paths, acl->seats[i].path, arena);
     for (size_t i = 0; i < acl->pool_count; i++) {
         const struct atl_pool *pool = &acl->pools[i];
         for (size_t k = 0; k < pool->guests.count; k++)

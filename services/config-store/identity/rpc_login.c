@@ -64,6 +64,10 @@ static atl_privs granted_below(struct atl_subject *subject, const char *top)
         if (rest != NULL && rest[0] == '/')
             privs |= atl_subject_granted(subject, acl->rules[i].path).privs;
     }
+    size_t seat_count = 0;
+    const struct atl_seat *seats = atl_acl_seats_of(acl, subject->user, &seat_count);
+    for (size_t i = 0; i < seat_count && strcmp(top, "/vms") == 0; i++)
+        privs |= atl_subject_granted(subject, seats[i].path).privs;
     return privs;
 }
 

@@ -89,7 +89,12 @@ struct atl_subject config_edit_caller(const struct config_edit *edit, const stru
 
 bool config_edit_may_manage(struct config_edit *edit, const char *user)
 {
-    struct atl_subject caller = config_edit_caller(edit, edit->acl);
+    /* A new password or token would also open the user's desktops. */
+    const struct atl_acl *present = atl_authorizer_acl(edit->config->authorizer);
+    struct atl_acl acl = *edit->acl;
+    acl.seats = present->seats;
+    acl.seat_count = present->seat_count;
+    struct atl_subject caller = config_edit_caller(edit, &acl);
     struct atl_error error;
     return config_rights_check_account(&caller, user, &error) == ATL_OK || config_edit_refuse(edit, &error);
 }

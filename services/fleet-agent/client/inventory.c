@@ -100,23 +100,11 @@ static struct fleet_guest find_guest(const struct fleet_inventory *inventory, ui
     return guest;
 }
 
-static bool has_desktop_role(const struct atl_acl *acl, const Atoll__Fleet__V1__Record *record,
-                             struct atl_arena *arena)
-{
-    const struct atl_rule rule = {.path = atl_arena_format(arena, "/vms/%" PRIu32, record->vmid),
-                                  .subject = record->user,
-                                  .role = FLEET_DESKTOP_ROLE};
-    const size_t found = ATL_SEEK(at, acl->rule_count, atl_rule_compare(&acl->rules[at], &rule) < 0);
-    return found < acl->rule_count && atl_rule_compare(&acl->rules[found], &rule) == 0;
-}
-
 static void observe_member(const struct fleet_inventory *inventory, struct fleet_member *member)
 {
     const Atoll__Fleet__V1__Record *record = member->record;
     struct fleet_guest *guest = &member->guest;
     *guest = find_guest(inventory, record->vmid);
-    member->has_right =
-        record->user != NULL && has_desktop_role(inventory->acl, record, inventory->call->arena);
 
     /* A new guest has no status for a moment. */
     if (guest->presence == FLEET_UNKNOWN && record->is_busy && !is_silent(inventory, guest->node))
@@ -265,8 +253,10 @@ enum atl_code fleet_load(struct fleet_inventory *inventory, const char *name, st
     ATL_TRY(read_state(inventory, fleet, err));
     if (fleet_is_pool(fleet->settings))
         ATL_TRY(read_accounts(inventory, err));
-    for (size_t i = 0; i < fleet->members.count; i++)
+    for (size_t i = 0; i < fleet->members.count; i++) {
         observe_member(inventory, fleet->members.items[i]);
+        fleet_judge_right(fleet, inventory->acl, fleet->members.items[i]);
+    }
     return observe_places(inventory, fleet, err);
 }
 

@@ -4,6 +4,7 @@
 
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
+#include "pure/acl.h"
 #include "pure/calendar.h"
 #include "pure/collection.h"
 #include "pure/owner.h"
@@ -54,7 +55,8 @@ struct fleet_member {
     Atoll__Fleet__V1__Record *record;
     struct atl_revision revision; /* of its file; zero: it has none yet */
     struct fleet_guest guest;
-    bool has_right; /* its user has the role on the guest */
+    bool has_rule;  /* user.cfg gives its user the role on the guest, as older nodes need it */
+    bool has_right; /* by that rule, or by the seat and the group */
     bool has_lost_job;
 
     /* The results of a decision. */
@@ -96,8 +98,8 @@ struct fleet {
     bool storage_is_another; /* than that of the source */
 
     /* The kind of the fleet sets these before a plan. */
-    bool is_serial; /* one member at a time is built or removed, and removals come first */
-    bool is_apart;  /* at most one member on each node */
+    bool is_serial; /* one member at a time is built or removed; an update never deletes first */
+    bool is_apart;  /* at most one member of the current version on each node */
     bool is_held;   /* the plan builds and retires no member */
     bool is_urgent; /* its inspection must not wait for its period */
 
@@ -242,8 +244,17 @@ bool fleet_is_personal(const struct fleet *fleet, const Atoll__Fleet__V1__Record
 bool fleet_keeps_in_bin(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record);
 /* Notes that the user may have reached the desktop. */
 void fleet_note_use(const struct fleet *fleet, Atoll__Fleet__V1__Record *record);
+/* Sets has_rule and has_right from the record and the observed guest. */
+void fleet_judge_right(const struct fleet *fleet, const struct atl_acl *acl, struct fleet_member *member);
+enum fleet_upkeep { FLEET_RIGHT_STAYS, FLEET_GIVE_SEAT, FLEET_DROP_RULE, FLEET_VACATE_SEAT };
+/* Chooses the next step that turns a rule into a seat, or that ends a right which the checks do not end. */
+enum fleet_upkeep fleet_choose_upkeep(const struct fleet *fleet, const struct atl_acl *acl,
+                                      const struct fleet_member *member);
+/* True if the user is in the group of the pool. */
+bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fleet *settings,
+                          const char *user);
 bool fleet_is_abandoned(const struct fleet_member *member);
-/* Returns the user's desktop, or NULL. */
+/* Returns the user's newest desktop, or NULL. */
 struct fleet_member *fleet_find_desktop(const struct fleet *fleet, const char *user);
 /* Returns the user's desktop. It gives the user a spare or a new member first, or returns NULL if it cannot.
  */

@@ -9,14 +9,12 @@ ATL_ONESHOT_DECLARE(desktop_v1_Desktops);
 
 extern const struct fleet_kind fleet_desktop_kind;
 
-/* True if the user is in the group of the pool. */
-bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fleet *settings,
-                          const char *user);
-/* Gives the member's user the role on its guest. */
+/* Writes the rule for a guest without an identity. An older node is then in the cluster, and knows no seats.
+ */
 ATL_MUST_CHECK enum atl_code fleet_desktop_grant(struct fleet_api owner,
                                                  const Atoll__Fleet__V1__Record *record,
                                                  struct atl_error *err);
-/* Takes that role away as the service, so that it does not depend on the owner. */
+/* Removes that rule as the service, so that it does not depend on the owner. */
 ATL_MUST_CHECK enum atl_code fleet_desktop_revoke(struct atl_oneshot *call,
                                                   const Atoll__Fleet__V1__Record *record,
                                                   struct atl_error *err);

@@ -1,5 +1,6 @@
 /* The methods of desktop pools. */
 #include "atoll/desktop/v1/desktop.msg.h"
+#include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/task/v1/task.msg.h"
 #include "desktop/desktop.h"
 #include "pure/fnv.h"
@@ -86,6 +87,17 @@ static Atoll__Desktop__V1__Card *make_card(const struct fleet *fleet, const stru
     return card;
 }
 
+static bool manages_pool(struct fleet_inventory *inventory)
+{
+    for (size_t i = 0; i < inventory->fleets.count; i++) {
+        const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(inventory, i);
+        if (settings != NULL && fleet_is_pool(settings) &&
+            fleet_caller_may(inventory, settings->fleet, "VM.Audit"))
+            return true;
+    }
+    return false;
+}
+
 static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
 {
     struct fleet_inventory inventory = {.call = call};
@@ -107,6 +119,9 @@ static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void 
             pb_desktop_card_set_status(card, "available");
         pb_desktop_card_list_add_entry(list, call->arena, NULL, card);
     }
+    if (list->n_entry == 0 && manages_pool(&inventory))
+        atl_oneshot_warn(call,
+                         "this list has only the pools whose group you are in; `atoll fleet list` shows all");
     call->output = &list->base;
     return ATL_OK;
 }
@@ -128,19 +143,14 @@ static enum atl_code store_claim(const struct seat *seat, struct atl_error *err)
     return atl_oneshot_commit(seat->inventory.call, &txn, err);
 }
 
-/* The user gets the right only on the recorded guest, and loses it again if the member has gone meanwhile.
- */
-static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
+/* The user gets the rule only on the recorded guest, and loses it again if the member has gone meanwhile. */
+static enum atl_code hand_over_by_rule(const struct seat *seat, struct atl_error *err)
 {
     struct atl_oneshot *call = seat->inventory.call;
     struct fleet_member *member = seat->member;
     const struct fleet_api owner = fleet_api_of_owner(call, seat->fleet.settings);
     const Atoll__Fleet__V1__Record *claimed = member->record;
-    ATL_TRY(store_claim(seat, err));
-    if (!claimed->has_data)
-        return ATL_OK;
-    fleet_guest_observe(call, claimed, &member->guest, NULL);
-    /* The right goes with a deleted guest, so this one has only lost its mark, or was restored over. */
+    /* The rule goes with a deleted guest, so this one has only lost its mark, or was restored over. */
     if (claimed->is_granted && member->has_right && member->guest.presence == FLEET_FOREIGN)
         member->guest.presence = FLEET_PRESENT;
     if (claimed->is_granted || member->guest.presence != FLEET_PRESENT)
@@ -153,6 +163,22 @@ static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
     ATL_TRY(code);
     member->record->is_granted = true;
     return fleet_store_member(call, &seat->fleet, member, err);
+}
+
+/* A seat counts only on the guest with the recorded identity, so the claim can give it at once. */
+static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
+{
+    struct fleet_member *member = seat->member;
+    Atoll__Fleet__V1__Record *record = member->record;
+    if (record->has_data && !record->is_granted && record->identity != NULL) {
+        pb_fleet_record_set_has_seat(record, true);
+        record->is_granted = member->is_changed = true;
+    }
+    ATL_TRY(store_claim(seat, err));
+    if (!record->has_data)
+        return ATL_OK;
+    fleet_guest_observe(seat->inventory.call, record, &member->guest, NULL);
+    return record->has_seat ? ATL_OK : hand_over_by_rule(seat, err);
 }
 
 /* Starts or resumes the guest, unless a task does so already. */
@@ -256,11 +282,15 @@ static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Deskt
         return atl_fail(err, ATL_E_INVALID, "member", "%s is the desktop of %s", in->member,
                         member->record->user);
 
+    const char *path = atl_arena_format(call->arena, "/vms/%" PRIu32, member->record->vmid);
+    ATL_TRY(atl_subject_need(&seat.inventory.subject, path,
+                             (const char *const[]){"VM.Allocate", "Permissions.Modify", NULL}, err));
+
     member->record->user = in->userid;
     member->record->since = seat.fleet.now;
     fleet_note_use(&seat.fleet, member->record);
     member->is_changed = true;
-    member->record->is_granted = false;
+    member->record->is_granted = member->record->has_seat = false;
     seat.member = member;
     return hand_over(&seat, err);
 }

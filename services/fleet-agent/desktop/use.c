@@ -1,5 +1,6 @@
 /* The rights of a desktop's user, and the ways in which a use ends. */
 #include "atoll/access/v1/access.msg.h"
+#include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "desktop/desktop.h"
 #include "pure/text.h"
@@ -7,14 +8,6 @@
 /* It succeeds if logind has sessions, and all of them are idle. */
 #define IDLE_TEST                                                                                            \
     "loginctl list-sessions --no-legend | grep -q . && loginctl show-session | grep -qx IdleHint=yes"
-
-bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fleet *settings,
-                          const char *user)
-{
-    const struct atl_group *group =
-        fleet_is_pool(settings) ? atl_acl_group(acl, settings->group ?: "") : NULL;
-    return group != NULL && atl_list_has(&group->members, user);
-}
 
 static enum atl_code set_right(struct fleet_api api, const Atoll__Fleet__V1__Record *record, bool is_granted,
                                struct atl_error *err)
@@ -66,7 +59,7 @@ enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *
         return ATL_OK;
 
     if (is_retired)
-        return fleet_desktop_revoke(call, record, err);
+        return member->has_rule ? fleet_desktop_revoke(call, record, err) : ATL_OK;
     if (!member->guest.is_running)
         return ATL_OK;
     if (hibernates)
@@ -81,11 +74,20 @@ static bool is_idle(struct fleet_api owner, const struct fleet_guest *guest)
     return fleet_agent_test(owner, guest, IDLE_TEST, 5 * ATL_SECOND, NULL) == ATL_OK;
 }
 
-static bool has_left_group(const struct atl_acl *acl, const struct fleet *fleet,
-                           const struct fleet_member *member)
+/* The record gets the seat before the rule goes, so the user never lacks the right. */
+static enum atl_code keep_right_up(struct atl_oneshot *call, const struct fleet *fleet,
+                                   struct fleet_member *member, enum fleet_upkeep upkeep,
+                                   struct atl_error *err)
 {
-    return member->has_right && fleet->settings->group != NULL &&
-           !fleet_desktop_admits(acl, fleet->settings, member->record->user);
+    Atoll__Fleet__V1__Record *record = member->record;
+    if (upkeep == FLEET_DROP_RULE)
+        return fleet_desktop_revoke(call, record, err);
+    if (upkeep == FLEET_GIVE_SEAT && record->identity == NULL) {
+        pb_fleet_record_set_identity(record, member->guest.identity);
+        pb_fleet_record_set_is_marked(record, true);
+    }
+    pb_fleet_record_set_has_seat(record, upkeep == FLEET_GIVE_SEAT);
+    return fleet_store_member(call, fleet, member, err);
 }
 
 static enum atl_code inspect_desktop(const struct fleet_inventory *inventory, const struct fleet *fleet,
@@ -95,11 +97,11 @@ static enum atl_code inspect_desktop(const struct fleet_inventory *inventory, co
     const Atoll__Fleet__V1__Seats *seats = fleet->settings->seats;
     const struct fleet_api owner = fleet_api_of_owner(inventory->call, fleet->settings);
     Atoll__Fleet__V1__Record *record = member->record;
+    const enum fleet_upkeep upkeep = fleet_choose_upkeep(fleet, inventory->acl, member);
+    if (upkeep != FLEET_RIGHT_STAYS)
+        return keep_right_up(inventory->call, fleet, member, upkeep, err);
     if (!member->has_right)
         return ATL_OK;
-    if (has_left_group(inventory->acl, fleet, member) ||
-        (record->phase == FLEET_REMOVING && member->guest.presence == FLEET_PRESENT))
-        return fleet_desktop_revoke(inventory->call, record, err);
 
     const bool idles = seats->has_idle_minutes && fleet_is_serving(member) && is_idle(owner, &member->guest);
     const int64_t now = atl_clock_wall_seconds();
@@ -124,10 +126,11 @@ static enum atl_code inspect_pool(struct fleet_inventory *inventory, struct flee
     return code;
 }
 
-/* The user must not start a guest that is going, or keep one that is no longer the member. */
+/* A rule must not let the user start a guest that is going, or keep one that is no longer the member. */
 static enum atl_code revoke_right(struct fleet_job *job, ATL_UNUSED struct atl_error *err)
 {
-    if (job->member.record->has_data && job->member.guest.presence != FLEET_ABSENT)
+    if (job->member.record->has_data && !job->member.record->has_seat &&
+        job->member.guest.presence != FLEET_ABSENT)
         (void)!fleet_desktop_revoke(job->call, job->member.record, NULL);
     return ATL_OK;
 }
@@ -135,7 +138,8 @@ static enum atl_code revoke_right(struct fleet_job *job, ATL_UNUSED struct atl_e
 static void watch_group(struct fleet_inventory *inventory, struct fleet *fleet)
 {
     for (size_t i = 0; i < fleet->members.count; i++)
-        fleet->is_urgent |= has_left_group(inventory->acl, fleet, fleet->members.items[i]);
+        fleet->is_urgent |=
+            fleet_choose_upkeep(fleet, inventory->acl, fleet->members.items[i]) != FLEET_RIGHT_STAYS;
     if (fleet->settings->group == NULL && !fleet->head->is_deleting)
         fleet->problem = "its group was deleted; set another";
 }

@@ -24,7 +24,7 @@ static const char *format_ipv4(uint32_t address, struct atl_arena *arena)
                             address & 255);
 }
 
-static const struct atl_cidr *first_ipv4(const struct sdn_bridge_config *bridge_config)
+const struct atl_cidr *sdn_first_ipv4(const struct sdn_bridge_config *bridge_config)
 {
     for (size_t i = 0; i < bridge_config->address_count; i++) {
         if (bridge_config->addresses[i].family == ATL_IPV4)
@@ -90,7 +90,7 @@ static void read_dhcp(const struct sdn_iface *iface, struct atl_arena *arena,
 {
     const char *range = sdn_iface_get(iface, "atoll-dhcp-range");
     const char *lease = sdn_iface_get(iface, "atoll-dhcp-lease");
-    const struct atl_cidr *own = first_ipv4(bridge_config);
+    const struct atl_cidr *own = sdn_first_ipv4(bridge_config);
     if (range == NULL)
         return;
     size_t length = strcspn(range, " -");
@@ -138,7 +138,7 @@ static void read_bridge_config(const struct sdn_iface *iface, const char *ports,
     else
         bridge_config->mtu = (uint32_t)bytes;
     bridge_config->nat = nat != NULL && sdn_word_is_yes(nat);
-    if (bridge_config->nat && first_ipv4(bridge_config) == NULL) {
+    if (bridge_config->nat && sdn_first_ipv4(bridge_config) == NULL) {
         warn_about_option(bridge_configs, sdn_iface_option(iface, "atoll-nat"),
                           "needs an IPv4 address of the bridge");
         bridge_config->nat = false;
@@ -190,7 +190,7 @@ const char *sdn_private_bridges(const struct sdn_bridge_configs *bridge_configs,
 
 const struct atl_cidr *sdn_nat_network(const struct sdn_bridge_config *bridge_config)
 {
-    return bridge_config->nat ? first_ipv4(bridge_config) : NULL;
+    return bridge_config->nat ? sdn_first_ipv4(bridge_config) : NULL;
 }
 
 const char *sdn_nat_text(const struct sdn_bridge_configs *bridge_configs, struct atl_arena *arena)
@@ -221,7 +221,7 @@ const char *sdn_nat_text(const struct sdn_bridge_configs *bridge_configs, struct
 const char *sdn_dhcp_text(const struct sdn_bridge_config *bridge_config, int link,
                           const struct sdn_dhcp_paths *paths, struct atl_arena *arena)
 {
-    const struct atl_cidr *own = first_ipv4(bridge_config);
+    const struct atl_cidr *own = sdn_first_ipv4(bridge_config);
     atl_assert(own != NULL);
     return atl_arena_format(arena,
                             "# made by atoll-sdn-agent for bridge %s, link %d, version 2\n"

@@ -39,6 +39,9 @@ struct sdn_bridge_configs {
     struct atl_warnings warnings; /* parser warnings and unusable settings */
 };
 
+/* Returns the address of its DHCP server and its NAT, or NULL. */
+const struct atl_cidr *sdn_first_ipv4(const struct sdn_bridge_config *bridge_config);
+
 /* Never fails: skips unusable settings with a warning. Texts live in the arena. */
 void sdn_bridge_configs_read(const struct sdn_file *file, struct atl_arena *arena,
                              struct sdn_bridge_configs *ret_bridge_configs);

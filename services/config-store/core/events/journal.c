@@ -114,6 +114,11 @@ void config_journal_mark_access(struct config_journal *journal)
     journal->access_changed = journal->newest;
 }
 
+void config_journal_expect_access(struct config_journal *journal)
+{
+    journal->access_changed = journal->newest + 1;
+}
+
 uint64_t config_journal_newest(const struct config_journal *journal)
 {
     return journal->newest;
@@ -195,6 +200,10 @@ static uint64_t hash_access(struct atl_subject *subject)
     for (size_t i = 0; i < acl->pool_count; i++)
         sum += hash_members(subject, "/vms", &acl->pools[i].guests) +
                hash_members(subject, "/storage", &acl->pools[i].storages);
+    size_t seat_count = 0;
+    const struct atl_seat *seats = atl_acl_seats_of(acl, subject->user, &seat_count);
+    for (size_t i = 0; i < seat_count; i++)
+        sum += hash_path(subject, seats[i].path);
     return (sum ^ (sum >> 32)) & UINT32_MAX;
 }
 

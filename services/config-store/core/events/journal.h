@@ -44,6 +44,8 @@ void config_journal_add(struct config_journal *journal, const struct config_entr
                         const char *json, const char *public_json);
 /* Records that permissions may have changed. Call it after adding the entry of that change. */
 void config_journal_mark_access(struct config_journal *journal);
+/* The same for a change that has no entry of its own. */
+void config_journal_expect_access(struct config_journal *journal);
 /* Returns the number of the newest entry, or 0. */
 uint64_t config_journal_newest(const struct config_journal *journal);
 

@@ -144,6 +144,10 @@ enum atl_code config_rights_check_account(struct atl_subject *caller, const char
     atl_subject_assume(&account, caller->acl, user, &arena);
     struct paths paths = {.arena = &arena};
     add_paths(&paths, caller->acl);
+    size_t seat_count = 0;
+    const struct atl_seat *seats = atl_acl_seats_of(caller->acl, user, &seat_count);
+    for (size_t i = 0; i < seat_count; i++)
+        atl_list_append(&paths.list, seats[i].path, &arena);
     for (size_t i = 0; i < paths.list.count; i++) {
         const char *path = paths.list.items[i];
         atl_privs lacking =

@@ -7,6 +7,7 @@
 #include "pure/files.h"
 #include "pure/firewall_file.h"
 #include "pure/map.h"
+#include "pure/seats.h"
 #include "pure/text.h"
 
 #define USERS    "user.cfg"
@@ -269,6 +270,29 @@ static void follow_format(struct run *run, const struct round *round, const stru
     }
 }
 
+/* A later user of that name must not get the desktop. Its pool vacates the seats that do not fit here. */
+static void vacate_seats(struct run *run, const struct round *round)
+{
+    const struct config_tree *tree = run->removal->tree;
+    struct atl_map users = {0};
+    for (size_t i = 0; i < round->gone.count; i++)
+        if (round->gone.items[i].kind == ATL_OBJECT_USER)
+            atl_map_put(&users, round->gone.items[i].name, &round->gone.items[i], run->arena);
+
+    for (size_t at = config_tree_seek(tree, ATL_SEAT_RECORDS);
+         users.count > 0 && at < tree->count && atl_text_begins(tree->files[at]->path, ATL_SEAT_RECORDS);
+         at++) {
+        const struct config_file *file = tree->files[at];
+        const ProtobufCBinaryData record =
+            atl_seat_vacate(&users, file->path, file->bytes, file->size, run->arena);
+        if (record.data != NULL && run->removal->op_count < CONFIG_TXN_OPS_MAX - 2)
+            (void)add_op(run->removal, (struct config_op){.kind = CONFIG_PUT,
+                                                          .path = atl_arena_strdup(run->arena, file->path),
+                                                          .bytes = record.data,
+                                                          .size = record.len});
+    }
+}
+
 /* Handles the references to run->gone, which then has the objects that went with them. */
 static enum atl_code follow_references(struct run *run, bool may_refuse, struct atl_error *err)
 {
@@ -288,6 +312,8 @@ static enum atl_code follow_references(struct run *run, bool may_refuse, struct 
         if (applied != NULL)
             follow_format(run, &round, format, applied);
     }
+
+    vacate_seats(run, &round);
 
     for (size_t i = 0; may_refuse && i < round.gone.count; i++)
         ATL_TRY(atl_users_check(&round.users[i], round.gone.items[i].kind, round.gone.items[i].name, err));
