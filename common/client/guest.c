@@ -147,6 +147,7 @@ static Atoll__Qemu__V1__Config *write_vm(const struct atl_guest_settings *settin
     pb_qemu_config_set_tags(vm, settings->tags);
     pb_qemu_config_set_description(vm, settings->new_description);
     pb_qemu_config_set_sshkeys(vm, settings->vm_sshkeys);
+    pb_qemu_config_set_ciproxy(vm, settings->vm_new_ciproxy);
     if (settings->vm_net0 != NULL) {
         Atoll__Qemu__V1__NetSlot *slot = pb_qemu_net_slot_new(arena);
         pb_qemu_net_slot_set_value(slot, settings->vm_net0);

@@ -37,7 +37,8 @@ struct atl_guest_settings {
     const Atoll__Qemu__V1__Net *vm_net0;
     const Atoll__Qemu__V1__Ipconfig *vm_ipconfig0;
     const char *vm_sshkeys;
-    const char *new_lock; /* only a change reads this and the next */
+    const char *new_lock; /* only a change reads this and the next two */
+    const char *vm_new_ciproxy;
     bool vm_skips_lock;
 };
 

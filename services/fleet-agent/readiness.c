@@ -72,6 +72,22 @@ static enum atl_code check_port(const struct fleet_job *job, struct atl_error *e
                : atl_fail(err, ATL_E_STATE, NULL, "it does not listen on port %" PRIu32, port);
 }
 
+static enum atl_code check_command(const struct fleet_job *job, const char *command, struct atl_error *err)
+{
+    if (!job->member.guest.is_container)
+        return fleet_agent_test(job->owner, &job->member.guest, command, COMMAND_LIMIT, err);
+    const struct atl_client *owner = fleet_client(job->owner);
+    const Atoll__Lxc__V1__TestCommandReply *result = NULL;
+    Atoll__Lxc__V1__TestCommandRequest *request =
+        ATL_GUEST_REQUEST(lxc_test_command_request, owner, job->member.guest);
+    pb_lxc_test_command_request_set_command(request, command);
+    pb_lxc_test_command_request_set_timeout(request, (uint32_t)(COMMAND_LIMIT / ATL_SECOND));
+    ATL_TRY(ATL_CALL(owner, lxc_v1_Sockets_Test, request, &result, err));
+    if (!result->has_exitcode)
+        return atl_fail(err, ATL_E_STATE, NULL, "the command did not end in time");
+    return result->exitcode == 0 ? ATL_OK : atl_fail(err, ATL_E_STATE, NULL, "the command has failed");
+}
+
 /* The list of resources is large, so it is read only until it has shown an address. */
 static enum atl_code check_health(const struct fleet_job *job, bool *has_address, struct atl_error *err)
 {
@@ -83,9 +99,7 @@ static enum atl_code check_health(const struct fleet_job *job, bool *has_address
         ATL_TRY(fleet_agent_ping(job->owner, &job->member.guest, err));
     if (policy->has_ready_port)
         ATL_TRY(check_port(job, err));
-    return policy->ready_command != NULL
-               ? fleet_agent_test(job->owner, &job->member.guest, policy->ready_command, COMMAND_LIMIT, err)
-               : ATL_OK;
+    return policy->ready_command != NULL ? check_command(job, policy->ready_command, err) : ATL_OK;
 }
 
 /* Errors: ATL_E_UNAVAILABLE a later job must watch the guest; those of fleet_job_check(). */

@@ -17,6 +17,7 @@ from support.wait import wait_for_api
 LIMIT_S = 1200  # only ends a wait that would never end
 ALL, LAB = "/cluster/kubernetes", "/cluster/kubernetes/lab"
 CONTROLS, WORKER = ["lab-control-1", "lab-control-2", "lab-control-3"], "lab-worker-1"
+PROXY = f"http://{ADDRESS}:3128"
 SETTINGS = {"name": "lab", "image": "local:import/node.qcow2", "storage": "local", "network": "nodes", "version": OLD,
             "workers": 1, "cores": 1, "memory": 1024, "control-memory": 2048, "control-nodes": 3, "replace-after": 1,
             "programs": f"http://{ADDRESS}", "registry": f"http://{ADDRESS}", "csi-manifest": f"http://{ADDRESS}/csi.yaml"}
@@ -58,8 +59,9 @@ class Kubernetes(unittest.TestCase):
     def addresses(self) -> list[str]:
         return [row["ip"] for row in self.rest.get("/cluster/sdn/ipams/pve/status")]
 
-    def etcd_members(self) -> list[str]:
-        return sorted(line.split(", ")[2] for line in self.fake.shell("etcdctl --endpoints $endpoint member list").splitlines())
+    def etcd_members(self, asked: str = CONTROLS[0]) -> list[str]:
+        members = self.fake.shell("etcdctl --endpoints $endpoint member list", guest=asked)
+        return sorted(line.split(", ")[2] for line in members.splitlines())
 
     def test_1_a_refusal_leaves_nothing(self) -> None:
         for name, value in (("control-nodes", 2), ("version", "1.20.0"), ("network", "vmbr0"), ("pod-range", "10.30.0.0/16"),
@@ -184,14 +186,21 @@ class Kubernetes(unittest.TestCase):
             node["metadata"]["name"]: node["metadata"].get("labels", {}).get("topology.kubernetes.io/zone")
             for node in json.loads(self.fake.shell("kubectl get nodes -o json"))["items"]}, 3)
 
-    def test_7b_an_update_of_their_fleet_replaces_the_workers_in_turn(self) -> None:
-        for fleet, change in (("lab", {}), ("lab-workers", {"bridge": "vmbr0"})):
-            self.assertRaisesRegex(ApiError, "part of the Kubernetes", self.task, f"/cluster/fleets/{fleet}/update", **change)
-        before = set(self.nodes())
-        self.rest.put("/cluster/fleets/lab-workers", **{"ready-after": 0})
-        self.task("/cluster/fleets/lab-workers/update")
-        (old,), (new,) = before - set(self.nodes()), set(self.nodes()) - before
-        self.assertEqual(self.steps("join", "drain", "forget"), [f"join {new}", f"drain {old}", f"forget {old}"])
+    def test_7b_an_update_of_their_fleet_replaces_the_nodes_in_turn(self) -> None:
+        for fleet, proxy, passed in (("lab-workers", PROXY, PROXY), ("lab", "http://ann:secret@192.0.2.1", "")):
+            path, before = f"/cluster/fleets/{fleet}", set(self.nodes())
+            self.assertRaisesRegex(ApiError, "part of the Kubernetes", self.task, f"{path}/update", bridge="vmbr0")
+            self.fake.steps.clear()
+            self.rest.put("/cluster/options", http_proxy=proxy)
+            self.rest.put(path, **{"ready-after": 0})
+            self.task(f"{path}/update")
+            (old,), (new,) = before - set(self.nodes()), set(self.nodes()) - before
+            self.assertEqual(self.steps("join", "drain", "forget")[:3], [f"join {new}", f"drain {old}", f"forget {old}"])
+            config = self.rest.get("/nodes/{node}/qemu/{vmid}/config".format(**self.nodes()[new]))
+            self.assertEqual((config.get("ciproxy", ""), self.fake.proxies[new]), (passed, passed))
+        self.rest.put("/cluster/options", delete="http_proxy")
+        self.assertEqual(self.etcd_members(CONTROLS[1]), CONTROLS[1:2])
+        self.await_status("healthy")
 
     def test_8_a_deletion_leaves_nothing_and_no_log_has_a_secret(self) -> None:
         self.rest.wait(self.rest.delete(LAB), LIMIT_S)

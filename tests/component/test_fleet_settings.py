@@ -195,8 +195,61 @@ class Settings(unittest.TestCase):
         self.assertIn("lacks 1 of", warnings_of(rest, "PUT", pool, group="class"))
         await_status("abandoned")
         rest.put(pool, group="staff")
+        self.assertEqual(ben.post(f"{pool}/connect")["name"], "own-1")
+        rest.delete("/access/users/ben@pve")
+        rest.post("/access/users", userid="ben@pve", password="a long password", groups="staff")
+        ben.login("ben@pve", "a long password")
+        self.assertEqual(ben.get("/cluster/resources", type="vm"), [])
         self.assertIn("own-1 again", warnings_of(ben, "POST", f"{pool}/connect"))
         rest.wait(rest.delete(f"{FLEETS}/own", force=1), 300)
+
+    def log_in(self, user: str, group: str) -> Rest:
+        self.rest.post("/access/users", userid=user, password="a long password", groups=group)
+        session = Rest(self.rest.url)
+        session.login(user, "a long password")
+        return session
+
+    def test_the_right_on_a_desktop_follows_from_its_record_and_the_group(self) -> None:
+        rest, pool = self.rest, f"{DESKTOPS}/seat"
+        rest.post("/access/groups", groupid="seated")
+        dora, boss = self.log_in("dora@pve", "seated"), self.log_in("boss@pve", "")
+        rest.put("/access/acl", path="/", roles="Administrator", users="boss@pve")
+        boss.wait(boss.post(DESKTOPS, fleet="seat", group="seated", mode="personal", max=1, **{"from": CT}), 300)
+        self.assertIn("atoll fleet list", warnings_of(boss, "GET", DESKTOPS))
+        rest.delete("/access/users/boss@pve")
+        rules = rest.get("/access/acl")
+        vmid = dora.post(f"{pool}/connect")["vmid"]
+        guest, path = self.env.path("lxc", vmid), f"/vms/{vmid}"
+
+        def assert_right(has_right: bool) -> None:
+            self.assertEqual(list(dora.get("/access/permissions")), [path] * has_right)
+            for place in ("status/current", "firewall/options"):
+                with contextlib.nullcontext() if has_right else self.assertRaisesRegex(ApiError, "403"):
+                    dora.get(f"{guest}/{place}")
+        assert_right(True)
+        for group in ("", "seated"):
+            rest.put("/access/users/dora@pve", groups=group)
+            assert_right(bool(group))
+        self.assertEqual(rest.get("/access/acl"), rules)
+
+        helper = self.log_in("help@pve", "")
+        for place, role in (("/access", "PVEUserAdmin"), ("/fleets", "PVEVMAdmin")):
+            rest.put("/access/acl", path=place, roles=role, users="help@pve")
+        self.assertRaisesRegex(ApiError, f"403.*{path}", helper.put, "/access/users/dora@pve", email="help@example.org")
+        rest.put(pool, owner="help@pve")
+        self.assertRaisesRegex(ApiError, f"403.*{path}", helper.post, f"{pool}/assign", member="seat-1", userid="dora@pve")
+        rest.put(pool, owner="root@pam")
+
+        # The rule of version 0.2 would outlive the membership.
+        rest.put("/access/acl", path=path, roles="PVEDesktopUser", users="dora@pve")
+        wait_for("the end of the rule", 60, lambda: assert_right(True) or path not in str(rest.get("/access/acl")))
+        assert_right(True)
+
+        rest.wait(rest.delete(guest, force=1, **{"for-good": 1, "ignore-owner": 1}), 300)
+        self.env.make_ct(vmid, start=False)
+        assert_right(False)
+        rest.wait(rest.delete(f"{FLEETS}/seat", force=1), 300)
+        rest.wait(rest.delete(guest, **{"for-good": 1}), 300)
 
     def test_the_right_on_a_desktop_adds_to_others_and_ends_with_the_membership(self) -> None:
         rest, pool = self.rest, f"{DESKTOPS}/adds"
@@ -218,7 +271,9 @@ class Settings(unittest.TestCase):
         self.assertIn("VM.Allocate", cem.get("/access/permissions", path=path)[path])
 
         self.assertIn("loses the right", warnings_of(cem, "DELETE", f"{FLEETS}/adds/members/{card['name']}?keep=1"))
-        self.assertNotIn(path, [rule["path"] for rule in rest.get("/access/acl")])
+        rest.put("/access/acl", path="/vms", roles="NoAccess", users="cem@pve")
+        self.assertEqual(cem.get("/access/permissions", path=path)[path], {})
+        rest.put("/access/acl", path="/vms", roles="NoAccess", users="cem@pve", delete=1)
         rest.wait(rest.delete(self.env.path("lxc", card["vmid"]), force=1, **{"for-good": 1}), 300)
         rest.wait(rest.delete(f"{FLEETS}/adds"), 300)
 

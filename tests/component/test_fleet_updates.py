@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """An update of a fleet stops at a bad version and can be rolled back. HA and the expiry of backups follow its members."""
+import re
 import unittest
 from typing import Any
 
@@ -8,7 +9,7 @@ from support.cli import atoll_command
 from support.deploy import guests
 from support.namespaces import isolate
 from support.node import NodeEnv
-from support.rest import ApiError, TaskError
+from support.rest import ApiError, TaskError, warnings_of
 from support.wait import wait_for
 
 FLEETS, WEB = "/cluster/fleets", "/cluster/fleets/web"
@@ -80,12 +81,29 @@ class Updates(unittest.TestCase):
         wait_for("one template", LIMIT_S, lambda: [row["version"] for row in self.rest.get(f"{WEB}/members")] == [3, 3], 1)
         self.assertRaisesRegex(ApiError, "template of version 1 is gone", self.perform, "rollback")
 
-    def test_a_container_is_ready_when_it_listens(self) -> None:
-        creation = self.create({"ready-port": 8080})
-        vmid = self.await_check("does not listen on port 8080")["vmid"]
-        self.env.run(*atoll_command(self.env.node.run_dir, "ct", "exec", str(vmid)), "--",
-                     "/bin/busybox", "httpd", "-p", "8080")
+    def test_a_container_is_ready_when_it_listens_and_its_command_succeeds(self) -> None:
+        creation = self.create({"ready-port": 8080, "ready-command": "test -e /var/well"})
+        for text, script in (("does not listen on port 8080", "/bin/busybox httpd -p 8080"), ("has failed", ": >/var/well")):
+            vmid = self.await_check(text)["vmid"]
+            self.env.run(*atoll_command(self.env.node.run_dir, "ct", "exec", str(vmid)), "--", "/bin/sh", "-c", script)
         self.rest.wait(creation, LIMIT_S)
+
+    def test_an_update_frees_the_lease_and_names_the_backup_job_of_an_old_member(self) -> None:
+        def leases() -> set[str]:
+            return set(re.findall("BC:24:11[:0-9A-F]+", self.env.atoll("leases", "list").stdout.upper()))
+
+        def macs() -> set[str]:
+            configs = [self.rest.get(self.env.path("lxc", row["vmid"], "config")) for row in self.members("ready")]
+            return set(re.findall("BC:24:11[:0-9A-F]+", str(configs)))
+        self.rest.wait(self.create({"count": 2, "ready-when": "address", "ready-after": 0}), LIMIT_S)
+        old = macs()
+        self.stop(self.members("ready")[0])
+        self.rest.post("/cluster/backup", id="one", schedule="02:00", enabled=0, vmid=self.members("ready")[0]["vmid"])
+        self.assertEqual(len(old & leases()), 2)
+        self.assertRegex(warnings_of(self.rest, "POST", f"{WEB}/update"), "named by .*one.*by their pool")
+        wait_for("the new members", LIMIT_S, lambda: len(self.members("ready", 2)) == 2, 1)
+        wait_for("the end of the old leases", 60, lambda: not old & leases(), 1)
+        self.assertEqual(len(macs() & leases()), 2)
 
     def test_a_vm_is_ready_when_it_listens_and_its_command_succeeds(self) -> None:
         creation = self.create({"from": VM, "ready-port": 8080, "ready-command": "test -e /tmp/well"})

@@ -69,6 +69,7 @@ class FakeNodes(socketserver.ThreadingTCPServer):
         self.steps: list[str] = []  # "STEP NODE"
         self.faults: dict[str, str] = {}  # the error output of such steps
         self.secrets: list[str] = []
+        self.proxies: dict[str, str] = {}  # the last one that each node has got
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def stop(self) -> None:
@@ -123,7 +124,8 @@ class FakeNodes(socketserver.ThreadingTCPServer):
             kubeadm init phase kubeconfig super-admin --config init.yaml --kubeconfig-dir .; mv super-admin.conf admin.conf
             mkdir manifests; echo '  labels:' | tee manifests/kube-{apiserver,controller-manager,scheduler}.yaml""")
         self.start_etcd(name, vmid)
-        self.start("api", str(program(NEW, "kube-apiserver")), "--etcd-servers=http://127.0.1.1:2379",
+        self.start("api", str(program(NEW, "kube-apiserver")),
+                   "--etcd-servers=http://127.0.1.1:2379,http://127.0.1.2:2379",
                    "--authorization-mode=RBAC", "--client-ca-file=pki/ca.crt",
                    "--tls-cert-file=pki/apiserver.crt", "--tls-private-key-file=pki/apiserver.key",
                    "--service-account-key-file=pki/sa.pub", "--service-account-signing-key-file=pki/sa.key",
@@ -157,6 +159,7 @@ class FakeNodes(socketserver.ThreadingTCPServer):
         values = dict(word.split("=", 1) for word in shlex.split(script.partition("#!/bin/bash")[0]))
         entry = f"{step} {values['NODE']}"
         self.steps.append(entry)
+        self.proxies[guest] = values["PROXY"]
         assert entry not in self.faults, self.faults[entry]
         if step in REAL_STEPS:
             for old, new in (("/etc/kubernetes", self.folder), ("/var/lib/atoll-kubernetes", self.folder / "state"),

@@ -11,6 +11,7 @@
 #include "pure/array.h"
 #include "pure/number.h"
 #include "pure/preview.h"
+#include "pure/references.h"
 #include "pure/text.h"
 
 struct definition {
@@ -263,9 +264,9 @@ static enum atl_code check_policy(struct definition *new, struct atl_error *err)
                         atl_arena_format(new->fleet.arena, "node/%s", nodes.items[i])) == NULL)
             return atl_fail(err, ATL_E_INVALID, "nodes", "node '%s' does not exist", nodes.items[i]);
 
-    const char *of_agent = settings->policy->ready_command != NULL ? "ready-command" : NULL;
-    if (atl_text_is(settings->policy->ready_when, "agent"))
-        of_agent = "ready-when";
+    if (makes_containers(new) && settings->policy->ready_command != NULL)
+        ATL_TRY(require_of_owner(new, "/", "", "Sys.Modify", err));
+    const char *of_agent = atl_text_is(settings->policy->ready_when, "agent") ? "ready-when" : NULL;
     if (settings->seats->has_idle_minutes)
         of_agent = "idle-minutes";
     if (makes_containers(new) && of_agent != NULL)
@@ -277,7 +278,7 @@ static enum atl_code check_policy(struct definition *new, struct atl_error *err)
     return ATL_OK;
 }
 
-static void warn_about_desktops(const struct definition *new)
+static void warn_about_desktops(const struct definition *new, const Atoll__Fleet__V1__Fleet *before)
 {
     struct atl_oneshot *call = new->inventory->call;
     struct atl_error cause = {0};
@@ -287,18 +288,44 @@ static void warn_about_desktops(const struct definition *new)
             atl_arena_format(call->arena, "%s; lower max, or the fleet pauses at that limit", cause.text));
 
     const struct atl_group *group = atl_acl_group(new->inventory->acl, new->settings->group ?: "");
+    const struct fleet present = {.arena = call->arena, .settings = before ?: new->settings};
     size_t outsiders = 0;
     for (size_t i = 0; group != NULL && i < new->fleet.members.count; i++) {
-        const struct fleet_member *member = new->fleet.members.items[i];
-        outsiders += member->has_right && !atl_list_has(&group->members, member->record->user);
+        struct fleet_member member = *new->fleet.members.items[i];
+        fleet_judge_right(&present, new->inventory->acl, &member);
+        outsiders += member.has_right && !atl_list_has(&group->members, member.record->user);
     }
     if (outsiders > 0)
         atl_oneshot_warn(
-            call, atl_arena_format(
-                      call->arena,
-                      "group '%s' lacks %zu of the present users; they lose their desktops within a minute%s",
-                      new->settings->group, outsiders,
-                      fleet_is_fresh(new->settings) ? ", and Atoll deletes these" : ""));
+            call, atl_arena_format(call->arena,
+                                   "group '%s' lacks %zu of the present users; they lose their desktops%s",
+                                   new->settings->group, outsiders,
+                                   fleet_is_fresh(new->settings) ? ", and Atoll deletes these" : ""));
+}
+
+/* A deletion takes its guest out of each job, and removes a job that has no other. */
+static enum atl_code warn_about_backup_jobs(const struct definition *new, struct atl_error *err)
+{
+    struct atl_oneshot *call = new->inventory->call;
+    struct atl_file file;
+    struct atl_users jobs = {0};
+    ATL_TRY(atl_oneshot_read(call, "jobs.cfg", &file, err));
+    const struct atl_linked_file *links =
+        atl_linked_file_read("jobs.cfg", file.bytes, file.size, call->arena);
+    for (size_t i = 0; links != NULL && i < links->uses.count; i++) {
+        const struct atl_use *use = &links->uses.items[i];
+        const struct fleet_member *member =
+            atl_text_is(use->to.setting, "vmid") ? fleet_find_member(&new->fleet, use->to.name) : NULL;
+        if (member != NULL && fleet_is_counted(&new->fleet, member) && fleet_is_outdated(&new->fleet, member))
+            atl_users_add(&jobs, use, call->arena);
+    }
+    if (jobs.count > 0)
+        atl_oneshot_warn(
+            call, atl_arena_format(call->arena,
+                                   "the old members are named by %s; the new ones get no backups, and a "
+                                   "job without other guests is removed. Select the members by their pool",
+                                   jobs.text));
+    return ATL_OK;
 }
 
 static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__Fleet *before,
@@ -351,11 +378,12 @@ static enum atl_code check_definition(struct definition *new, const Atoll__Fleet
     if (is_version) {
         ATL_TRY(check_blueprint(new, err));
         ATL_TRY(check_source(new, err));
+        ATL_TRY(warn_about_backup_jobs(new, err));
         fleet_resume(&new->fleet);
     }
     ATL_TRY(check_ha(new, before, is_version, err));
     if (fleet_is_pool(new->settings))
-        warn_about_desktops(new);
+        warn_about_desktops(new, before);
     else if (is_version)
         return fleet_check_room(new->inventory, &new->fleet, new->settings->count, err);
     return ATL_OK;
@@ -416,13 +444,11 @@ static enum atl_code commit_definition(struct definition *new, struct atl_error 
     return atl_oneshot_commit(call, &txn, err);
 }
 
-/* The workers of Kubernetes may get another image or size, but the cluster decides all that makes them its
- * nodes. */
-static bool renews_workers(const Atoll__Fleet__V1__Fleet *before, const Atoll__Fleet__V1__Fleet *after)
+/* The nodes of Kubernetes may get another image or size, but the cluster decides all else. */
+static bool renews_nodes(const Atoll__Fleet__V1__Fleet *before, const Atoll__Fleet__V1__Fleet *after)
 {
     const Atoll__Fleet__V1__Blueprint *blueprint = after->blueprint;
-    return !atl_text_is(after->part_of, after->fleet) && after->image != NULL && blueprint->guest == NULL &&
-           blueprint->full && !blueprint->has_vlan &&
+    return after->image != NULL && blueprint->guest == NULL && blueprint->full && !blueprint->has_vlan &&
            atl_text_is(blueprint->bridge, before->blueprint->bridge ?: "") &&
            atl_text_is(blueprint->name_pattern, before->blueprint->name_pattern ?: "");
 }
@@ -437,7 +463,7 @@ enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change ch
     if (change.type != NULL && strcmp(change.type, new.settings->type) != 0)
         return atl_fail(err, ATL_E_INVALID, "fleet", "fleet '%s' is not of the type %s", change.id,
                         change.type);
-    if (change.table == &atl_msg_fleet_v1_UpdateRequest && !renews_workers(change.before, new.settings))
+    if (change.table == &atl_msg_fleet_v1_UpdateRequest && !renews_nodes(change.before, new.settings))
         ATL_TRY(fleet_require_unmanaged(new.settings, err));
     return commit_definition(&new, err);
 }
@@ -486,6 +512,7 @@ enum atl_code fleet_answer_rollback(struct atl_oneshot *call, const char *name, 
         new.settings->template_ = present.template_;
         new.settings->image = present.image;
     }
+    ATL_TRY(warn_about_backup_jobs(&new, err));
     fleet_resume(&new.fleet);
     return commit_definition(&new, err);
 }

@@ -63,7 +63,8 @@ static const char *choose_node(const struct fleet *fleet, const Atoll__Fleet__V1
     for (size_t i = 0; i < fleet->nodes.count; i++) {
         const struct fleet_node *node = &fleet->nodes.items[i];
         const size_t weight = weigh_members(fleet, node->name, record);
-        if ((only != NULL && strcmp(only, node->name) != 0) || (fleet->is_apart && weight > 0))
+        if ((only != NULL && strcmp(only, node->name) != 0) ||
+            (fleet->is_apart && weight >= FLEET_FIRST_BASE))
             continue;
         const uint64_t troubles = 2U * node->is_full + atl_text_is(fleet->head->failed_node, node->name);
         const uint64_t cost = troubles << 32 | weight;

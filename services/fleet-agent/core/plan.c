@@ -4,6 +4,7 @@
  */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
+#include "pure/text.h"
 
 enum {
     SPARE_RESTART_S = 180, /* a node that shuts down stops its guests first */
@@ -128,17 +129,28 @@ static struct census take_census(const struct fleet *fleet)
     return census;
 }
 
-/* Prefers a member that is not ready, then a stopped one, then the highest number. */
+static bool shares_node(const struct fleet *fleet, const struct fleet_member *member)
+{
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        const struct fleet_member *other = fleet->members.items[i];
+        if (other != member && fleet_is_counted(fleet, other) && other->guest.node != NULL &&
+            atl_text_is(member->guest.node, other->guest.node))
+            return true;
+    }
+    return false;
+}
+
+/* Prefers a member that is not ready, then a stopped one, one that is not apart, and the highest number. */
 static struct fleet_member *choose_surplus(const struct fleet *fleet, bool is_old)
 {
     struct fleet_member *best = NULL;
     uint32_t highest = 0;
     for (size_t i = 0; i < fleet->members.count; i++) {
         struct fleet_member *member = fleet->members.items[i];
-        const uint32_t rank =
-            (uint32_t)((member->record->phase == FLEET_PREPARING) + !fleet_is_serving(member)) *
-                FLEET_FIRST_BASE +
-            member->record->number;
+        const uint32_t faults = 2U * (member->record->phase == FLEET_PREPARING) +
+                                2U * !fleet_is_serving(member) +
+                                (fleet->is_apart && shares_node(fleet, member));
+        const uint32_t rank = faults * FLEET_FIRST_BASE + member->record->number;
         if (fleet_is_counted(fleet, member) && fleet_is_outdated(fleet, member) == is_old &&
             member->guest.presence != FLEET_UNKNOWN && rank > highest) {
             best = member;
@@ -176,7 +188,7 @@ static bool has_stopped_successor(struct fleet *fleet)
 
 static bool lacks_room(const struct fleet *fleet, const struct census *census)
 {
-    return fleet->settings->policy->delete_first && fleet->head->update_began != 0 &&
+    return fleet->settings->policy->delete_first && !fleet->is_serial && fleet->head->update_began != 0 &&
            census->current + census->old + census->leaving >= fleet->wanted;
 }
 
@@ -195,7 +207,7 @@ static bool may_add_member(const struct fleet *fleet, const struct census *censu
 static bool adjust_number(struct fleet *fleet)
 {
     const struct census census = take_census(fleet);
-    const uint32_t batch = fleet->settings->policy->batch ?: 2;
+    const uint32_t batch = fleet->is_serial ? 1 : fleet->settings->policy->batch ?: 2;
     const uint32_t limit = fleet_limit(fleet->settings);
     const uint32_t changing = census.building + census.leaving;
     if (fleet->changes >= FLEET_CHANGES_MAX || (fleet->is_serial && changing > 0))

@@ -1,6 +1,7 @@
 /* Reads and stores the clusters. */
 #include "kubernetes/cluster.h"
 
+#include "atoll/cluster/v1/options.atl.h"
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -28,12 +29,29 @@ char *fleet_kube_keys_path(const char *name, struct atl_arena *arena)
     return atl_arena_format(arena, "priv/kubernetes/%s.keys", name);
 }
 
+/* Each administrator of a cluster of Kubernetes can read the files of its nodes. */
+static enum atl_code read_proxy(struct fleet_kube *kube, struct atl_error *err)
+{
+    struct atl_file file;
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    ATL_TRY(atl_oneshot_read(kube->call, "datacenter.cfg", &file, err));
+    if (file.size == 0 || atl_guest_decode(&atl_msg_cluster_v1_Datacenter, file.bytes, file.size,
+                                           kube->call->arena, &sections, &count, NULL) != ATL_OK)
+        return ATL_OK;
+    const char *proxy = ((const Atoll__Cluster__V1__Datacenter *)sections[0].message)->http_proxy;
+    kube->has_secret_proxy = proxy != NULL && strchr(proxy, '@') != NULL;
+    kube->proxy = kube->has_secret_proxy ? NULL : proxy;
+    return ATL_OK;
+}
+
 enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err)
 {
     kube->inventory = (struct fleet_inventory){.call = kube->call};
     kube->clusters = (struct atl_objects){.collection = &fleet_kube_collection, .arena = kube->call->arena};
     ATL_TRY(atl_oneshot_read(kube->call, FLEET_KUBE_FILE, &kube->file, err));
     ATL_TRY(fleet_kube_read_versions(kube->call, &kube->versions, err));
+    ATL_TRY(read_proxy(kube, err));
     ATL_TRY(fleet_inventory_read(&kube->inventory, err));
     kube->owner = (struct fleet_api){kube->call, kube->inventory.caller};
     return atl_objects_read(&kube->clusters, kube->file.bytes, kube->file.size, err);

@@ -20,6 +20,8 @@ struct fleet_kube {
     struct atl_file file;
     struct atl_objects clusters;
     Atoll__Kubernetes__V1__VersionList *versions;
+    const char *proxy;     /* http_proxy of the datacenter; may be NULL */
+    bool has_secret_proxy; /* it has a password, so the nodes do not get it */
 
     Atoll__Kubernetes__V1__Cluster *cluster;
     struct fleet_api owner;

@@ -26,6 +26,7 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
         {"REGISTRY", own->registry ?: usual->registry},
         {"CSI_MANIFEST", own->csi_manifest ?: usual->csi_manifest},
         {"CONTAINERD", own->containerd ?: usual->containerd},
+        {"PROXY", kube->proxy},
         {"NODE", step->about->record->name},
         {"ROLE", fleet_kube_is_control(kube, step->about) ? "control" : "worker"},
         {"VMID", fleet_format_integer(kube->call, step->about->record->vmid)},

@@ -10,9 +10,14 @@ export KUBECONFIG=/etc/kubernetes/admin.conf
 state=/var/lib/atoll-kubernetes
 pki=/etc/kubernetes/pki
 patches=/etc/kubernetes/patches
+# A proxy serves only downloads from outside. kubeadm would copy it from the environment into the control plane.
+direct=localhost,127.0.0.1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
 
 put() { mkdir -p "${1%/*}" && cat >"$1"; }
-fetch() { curl --fail --silent --show-error --location --retry 3 --speed-limit 1 --speed-time 120 "$@"; }
+fetch() {
+    curl --proxy "$PROXY" --noproxy $direct --fail --silent --show-error --location --retry 3 --speed-limit 1 \
+        --speed-time 120 "$@"
+}
 pause_image() { kubeadm config images list --kubernetes-version "$VERSION" | grep /pause:; }
 
 etcd() {
@@ -53,6 +58,18 @@ install_programs() {
 # containerd 1 ignores the file unless it has a table of hosts.
 choose_registry() {
     printf 'server = "%s"\n[host."%s"]\n' "$REGISTRY" "$REGISTRY" | put /etc/containerd/certs.d/registry.k8s.io/hosts.toml
+}
+
+# It also replaces the proxy that cloud-init has given to apt.
+choose_proxy() {
+    local unit=/etc/systemd/system/containerd.service.d/proxy.conf apt=/etc/apt/apt.conf.d/90cloud-init-aptproxy
+    if [ -n "$PROXY" ]; then
+        printf 'Acquire::%s::Proxy "%s";\n' http "$PROXY" https "$PROXY" | put $apt
+        printf '[Service]\nEnvironment=HTTP_PROXY=%s HTTPS_PROXY=%s NO_PROXY=%s\n' "$PROXY" "$PROXY" $direct | put $unit
+    elif [ -e $unit ]; then
+        rm -f $unit $apt
+    fi
+    systemctl daemon-reload
 }
 
 configure_debians_containerd() {
@@ -100,6 +117,7 @@ step_packages() {
     [ "$ROLE" = worker ] || packages+=(keepalived etcd-client)
     retry test -e /run/cloud-init/result.json
     retry dpkg --configure --pending
+    choose_proxy
     apt-get update
     apt-get install --yes --no-install-recommends -o DPkg::Lock::Timeout=600 "${packages[@]}"
 }
@@ -318,6 +336,12 @@ step_kubeconfig() {
 
 # A version that the mirrors lack fails here, before the cluster changes.
 step_fetch() {
+    local proxy
+    proxy=$(sed -n 's/.*=HTTP_PROXY=\([^ ]*\).*/\1/p' /etc/systemd/system/containerd.service.d/proxy.conf 2>/dev/null || true)
+    if [ "$proxy" != "$PROXY" ]; then
+        choose_proxy
+        systemctl restart containerd
+    fi
     choose_registry
     install_programs kubeadm
     [ "$ROLE" = worker ] || kubeadm config images pull --kubernetes-version "$VERSION"

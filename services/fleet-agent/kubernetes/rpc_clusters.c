@@ -106,6 +106,8 @@ static enum atl_code create_cluster(struct atl_oneshot *call, const Atoll__Kuber
     call->task_id = in->name;
     ATL_TRY(fleet_kube_read(&kube, err));
     ATL_TRY(add_section(&kube, in, err));
+    if (kube.has_secret_proxy)
+        atl_oneshot_warn(call, "the nodes do not get the cluster's http_proxy, because it has a password");
     ATL_TRY(fleet_kube_choose_network(&kube, err));
     ATL_TRY(add_first_fleets(&kube, in, &txn, err));
     ATL_TRY(delete_keys(&kube, &txn, err));

@@ -84,6 +84,84 @@ static void no_old_member_goes_while_a_new_one_is_stopped(ATL_UNUSED void **stat
     assert_non_null(strstr(fleet.problem, "lab-5 has stopped"));
 }
 
+/* Lets each plan succeed at once. Returns the number of the members. */
+static size_t run_plan_of_control_nodes(struct fleet *fleet)
+{
+    size_t kept = 0;
+    fleet->changes = 0;
+    fleet_plan(fleet, FLEET_JOBS_MAX);
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        struct fleet_member *member = fleet->members.items[i];
+        if (!fleet_is_alive(member))
+            continue;
+        assert_non_null(member->record->node);
+        member->record->phase = FLEET_READY;
+        member->record->stage = FLEET_PREPARED;
+        member->record->is_busy = false;
+        member->guest =
+            (struct fleet_guest){.presence = FLEET_PRESENT, .node = member->record->node, .is_running = true};
+        fleet->members.items[kept++] = member;
+    }
+    return fleet->members.count = kept;
+}
+
+static void a_control_node_goes_only_after_its_successor_on_that_host(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct fleet_node nodes[] = {{"a", 3, false}, {"b", 2, false}, {"c", 1, false}};
+    Atoll__Fleet__V1__Fleet settings = *read_settings(
+        "kubernetes: lab\n\timage debian-13\n\tversion 1\n\tcount 3\n\tdelete-first 1\n", &arena);
+    struct fleet fleet = {.arena = &arena,
+                          .now = 1,
+                          .wanted = 3,
+                          .head = pb_fleet_head_new(&arena),
+                          .settings = &settings,
+                          .nodes = {nodes, 3, 3},
+                          .is_serial = true,
+                          .is_apart = true};
+    for (size_t i = 1; i <= 3; i++)
+        assert_int_equal(run_plan_of_control_nodes(&fleet), i);
+    settings.version = fleet_begin_update(&fleet);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(run_plan_of_control_nodes(&fleet), 4);
+        assert_int_equal(run_plan_of_control_nodes(&fleet), 3);
+        for (size_t k = 0; k < 3; k++)
+            assert_string_not_equal(fleet.members.items[k]->guest.node,
+                                    fleet.members.items[(k + 1) % 3]->guest.node);
+    }
+    assert_true(fleet_is_settled(&fleet));
+}
+
+static void a_rule_becomes_a_seat_only_on_a_guest_with_its_identity(ATL_UNUSED void **state)
+{
+    static const char users[] =
+        "user:ann@pve:1:0:::\ngroup:staff:ann@pve::\nacl:1:/vms/101:ann@pve:PVEDesktopUser:\n";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_acl *acl = atl_acl_parse(users, strlen(users), &arena, NULL);
+    struct fleet fleet = {.arena = &arena,
+                          .head = pb_fleet_head_new(&arena),
+                          .settings = read_settings(POOL "\tmode fresh\n", &arena)};
+    struct fleet_member *member = fleet_claim(&fleet, "ann@pve");
+    member->record->vmid = 101;
+    member->record->phase = FLEET_READY;
+    member->record->is_granted = true;
+    member->guest.presence = FLEET_PRESENT;
+    fleet_judge_right(&fleet, acl, member);
+    assert_true(member->has_right);
+    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_RIGHT_STAYS); /* beside an older node */
+    member->guest.identity = "one";
+    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_GIVE_SEAT);
+    pb_fleet_record_set_identity(member->record, "another");
+    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_RIGHT_STAYS);
+    member->record->has_seat = true;
+    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_DROP_RULE);
+    member->has_rule = false;
+    assert_int_equal(fleet_choose_upkeep(&fleet, atl_acl_parse("", 0, &arena, NULL), member),
+                     FLEET_RIGHT_STAYS);
+    acl = atl_acl_parse("group:staff:::\n", strlen("group:staff:::\n"), &arena, NULL);
+    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_VACATE_SEAT);
+}
+
 static void the_healthy_time_begins_again_after_a_failed_check(ATL_UNUSED void **state)
 {
     const Atoll__Fleet__V1__Policy policy = pb_fleet_policy();
@@ -141,6 +219,8 @@ int main(void)
         cmocka_unit_test(members_spread_and_avoid_a_full_storage),
         cmocka_unit_test(a_guest_cannot_add_lines_to_an_rdp_file),
         cmocka_unit_test(no_old_member_goes_while_a_new_one_is_stopped),
+        cmocka_unit_test(a_control_node_goes_only_after_its_successor_on_that_host),
+        cmocka_unit_test(a_rule_becomes_a_seat_only_on_a_guest_with_its_identity),
         cmocka_unit_test(the_healthy_time_begins_again_after_a_failed_check),
         cmocka_unit_test(only_a_socket_that_listens_for_others_counts),
         cmocka_unit_test(backups_expire_only_for_a_deleted_throwaway),

@@ -213,6 +213,11 @@ static const char *account_data(const Atoll__Qemu__V1__Config *config, struct at
     atl_buf_text(&out, "chpasswd:\n  expire: false\nusers:\n  - default\n");
     atl_buf_printf(&out, "package_upgrade: %s\n",
                    !config->has_ciupgrade || config->ciupgrade ? "true" : "false");
+    if (config->ciproxy != NULL) {
+        atl_buf_text(&out, "apt:\n");
+        yaml_line(&out, "  http_proxy: ", config->ciproxy);
+        yaml_line(&out, "  https_proxy: ", config->ciproxy);
+    }
     if (config->ciagent) /* the device that starts the service appeared before the package */
         atl_buf_text(&out,
                      "packages:\n  - qemu-guest-agent\nruncmd:\n  - systemctl start qemu-guest-agent || "
