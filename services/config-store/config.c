@@ -214,6 +214,7 @@ void config_service_free(struct config_service **pointer)
     config_view_free(&config->view);
     config_status_relay_close(&config->status_relay);
     config_store_close(&config->store);
+    atl_bus_set_guard(config->bus, &(const struct atl_guard){0}); /* its closing still answers requests */
     atl_authorizer_free(&config->authorizer);
     free(config->worker_launcher);
     free(config);
