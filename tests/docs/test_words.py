@@ -13,7 +13,8 @@ import unittest
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 ATOLL = os.path.join(TOP, "build", "release", "bin", "atoll")  # with sanitizers, a thousand starts take minutes
 FOLDERS = ("*.md", "docs/*/*.md", "docs/internals/decisions/*.md", "deploy/*.md", "services/*/README.md", "tests/*.md")
-LINE = re.compile(r"^    (?:testbed exec n\d )?(atoll [a-z].*)$")  # blocks of ```sh are run by test_documents.py
+# test_documents.py runs the blocks of ```sh, and test_guides.py those of ```console.
+LINE = re.compile(r"^    (?:testbed exec n\d )?(atoll [a-z].*)$")
 INLINE = re.compile(r"`(atoll [a-z][^`]*)`")
 REMARK = re.compile(r"\s{2,}|\s#")  # a remark after a command
 WRONG = 2  # atoll's exit code for a usage error

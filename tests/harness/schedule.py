@@ -75,6 +75,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "sim.mutations": (*HA, "tools/ha-mutations.txt", "tools/mutations/", "tools/mutate"),
     "sim.random": (*HA, "tools/simulate/"),
     "docs.documents": ("README.md", "HACKING.md", "deploy/node/", "deploy/quickstart"),
+    "docs.guides": ("docs/guides/", "services/cli/", "tests/docs/"),
     "api.gateway": (*HTTP_SERVER, GATEWAY + "core/"),
     "api.gateway_timed": (*HTTP_SERVER, GATEWAY + "core/"),
     "api.gateway_load": (*HTTP_SERVER, GATEWAY + "core/"),
