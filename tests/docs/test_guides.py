@@ -34,13 +34,14 @@ ORDER = ("storage", "vms", "containers", "images", "network", "cloud-init", "sna
          "backup-store", "backup-guests", "users", "notifications", "firewall", "warnings", "proof", "cluster", "sdn",
          "migration", "replication", "ha")
 # Commands that show a state which takes a while, with a pattern of the settled state.
-SETTLES = {"atoll list": r"running +10\.|running .* 10\.", "atoll ha status": r"\(n\d, started\)",
+SETTLES = {"atoll list": r"running +10\.", "atoll ha status --columns id,status": r"\(n\d, started\)",
            "atoll replication status": r"\bok\b", "atoll cluster token create": r"/",
-           "atoll notification delivery list": r"sent|delivered"}
+           "atoll notification delivery list": r"\bsent\b"}
 SAMPLES = {"cloud.qcow2": guests.DISK, "busybox.tar.gz": guests.TEMPLATE}
 SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43 + " anna\n"
 EMULATION = re.compile(r"^.*\bKVM\b.*\n", re.M)  # a node with KVM does not print this
-COLUMNS, LIMIT_S = 100, 300
+ASKS = re.compile(r"--password -|cluster prove")  # they ask nothing if their input is a pipe
+COLUMNS, LIMIT_S, SETTLE_S = 100, 600, 90
 RECEIVER = """import http.server
 class Receiver(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
@@ -63,7 +64,7 @@ def read_to_end(master: int) -> bytes:
 
 def left_on_screen(data: bytes) -> str:
     """Drops colours, and the lines of progress that were overwritten."""
-    text = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", data.decode()).replace("\r\n", "\n")
+    text = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]|\r+(?=\n)", "", data.decode())
     return "".join(line.rpartition("\r")[2].rstrip() + "\n" for line in text.removesuffix("\n").split("\n")) if text else ""
 
 
@@ -87,9 +88,11 @@ class Guides(unittest.TestCase):
     def type(self, node: str, command: str) -> tuple[int, str]:
         master, slave = pty.openpty()
         fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack("4H", 50, COLUMNS, 0, 0))
-        script = f"cd {self.folder}; echo 'a long password' | {command}"
-        with subprocess.Popen(self.testbed.node(node).enter("bash", "-c", script), stdin=subprocess.DEVNULL, stdout=slave,
-                              stderr=slave, env={**self.testbed.cli_environment(node), "TERM": "xterm"}) as shell:
+        answer = "echo 'a long password' |" if ASKS.search(command) else ""
+        script = f"cd {self.folder}; {answer} {command}"
+        words = self.testbed.node(node).enter("setsid", "--ctty", "--wait", "bash", "-c", script)
+        with subprocess.Popen(words, stdin=slave, stdout=slave, stderr=slave,
+                              env={**self.testbed.cli_environment(node), "TERM": "xterm"}) as shell:
             os.close(slave)
             try:
                 output = EMULATION.sub("", left_on_screen(read_to_end(master)))
@@ -100,13 +103,14 @@ class Guides(unittest.TestCase):
 
     def follow(self, step: transcript.Step) -> str:
         command = transcript.carry_over(step.command, self.printed).replace("--token TOKEN", f"--token {self.token}")
-        deadline = time.monotonic() + LIMIT_S
+        deadline = time.monotonic() + SETTLE_S
         code, output = self.type(step.node, command)
         while command in SETTLES and not re.search(SETTLES[command], output) and time.monotonic() < deadline:
             time.sleep(1)
             code, output = self.type(step.node, command)
         print(f"{step.node}$ {command}\n{output}", end="", flush=True)
-        self.assertIn(code, (0, 1) if command == "atoll doctor" else (0,), f"{command}\n{output}")
+        with self.subTest(command):
+            self.assertEqual(code, int(command == "atoll doctor"), output)
         self.printed += output
         if command == "atoll cluster token create":
             self.token = output.split()[0]

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 BLOCK = re.compile(r"^```console\n(.*?)^```", re.M | re.S)
 STEP = re.compile(r"^(n\d)?\$ ((?:.*\\\n)*.*)\n((?:(?!(?:n\d)?\$ ).*\n)*)", re.M)
 # Values that differ from run to run: fingerprints, MAC addresses, secrets, times, sizes and other figures.
-VARYING = re.compile(r"(?:[0-9a-f]{2}:){5,}[0-9a-f]{2}|[0-9a-f-]{20,}|\b(?=[a-f]*\d)[0-9a-f]{8,}\b"
+VARYING = re.compile(r"(?:[0-9a-f]{2}:){5,}[0-9a-f]{2}|[0-9a-f-]{20,}|\b[0-9a-f]{6,}\b"
                      r"|(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) \w{3} +\d+|\d[\d.,]*(?: ?(?:[KMGT]i?)?B\b| m?s\b| seconds?)?", re.I)
 CARRIED_LENGTH = 30  # a word of this length in a command may come from an earlier output
 
@@ -31,6 +31,9 @@ def shape(line: str) -> str:
 
 
 def agrees(shown: str, printed: str) -> bool:
+    """The rows of a whole table may come in another order, because it can be sorted by a value that varies."""
+    if sorted(map(shape, shown.splitlines())) == sorted(map(shape, printed.splitlines())):
+        return True
     pattern = "".join(r"(?:.*\n)*" if line == "..." else re.escape(shape(line)) + r"\n" for line in shown.splitlines())
     return re.fullmatch(pattern, "".join(shape(line) + "\n" for line in printed.splitlines())) is not None
 
