@@ -15,27 +15,48 @@
 
 enum { TASKS_AT_ONCE = 4 };
 
-static enum atl_code fetch_guests(const struct cli_transport *transport, json_object **ret_guests,
-                                  struct atl_error *err)
+static enum atl_code fetch_rows(const struct cli_transport *transport, const struct atl_rpc *rpc,
+                                json_object **ret_rows, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     struct atl_errors errors = {0};
-    ATL_TRY(transport->call(transport->self, &atl_rpc_cluster_v1_Cluster_ListResources,
-                            &(const struct atl_param){"type", "vm"}, 1, &json, &errors, err));
-    *ret_guests = json_tokener_parse(json.data);
-    return json_object_is_type(*ret_guests, json_type_array)
+    const size_t count = rpc == &atl_rpc_cluster_v1_Cluster_ListResources ? 1 : 0;
+    ATL_TRY(transport->call(transport->self, rpc, &(const struct atl_param){"type", "vm"}, count, &json,
+                            &errors, err));
+    *ret_rows = json_tokener_parse(json.data);
+    return json_object_is_type(*ret_rows, json_type_array)
                ? ATL_OK
                : atl_fail(err, ATL_E_UNKNOWN, NULL, "the answer is not a list");
+}
+
+/* `atoll clone` takes the next free id. */
+static enum atl_code add_new_id(struct cli_args *args, const struct cli_transport *transport,
+                                struct atl_arena *arena, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    struct atl_errors errors = {0};
+    if (args->everyday == NULL || cli_command_field(args->command, "newid") == NULL ||
+        cli_args_value(args, "newid") != NULL)
+        return ATL_OK;
+    ATL_TRY(transport->call(transport->self, &atl_rpc_cluster_v1_Cluster_GetNextId, NULL, 0, &json, &errors,
+                            err));
+    const char *id = json.data + (json.data[0] == '"');
+    return cli_args_add(args, "newid", atl_arena_strndup(arena, id, strspn(id, "0123456789")), err);
 }
 
 enum atl_code cli_names_resolve(struct cli_args *args, const struct cli_transport *transport,
                                 struct atl_arena *arena, struct atl_error *err)
 {
-    ATL_JSON_AT_EXIT json_object *guests = NULL;
+    ATL_JSON_AT_EXIT json_object *rows = NULL;
+    if (cli_former_name_list(args) != NULL) {
+        ATL_TRY(fetch_rows(transport, cli_former_name_list(args), &rows, err));
+        return cli_former_name_replace(args, rows, arena, err);
+    }
     if (!cli_names_are_used(args))
         return ATL_OK;
-    ATL_TRY(fetch_guests(transport, &guests, err));
-    return cli_names_replace(args, guests, arena, err);
+    ATL_TRY(fetch_rows(transport, &atl_rpc_cluster_v1_Cluster_ListResources, &rows, err));
+    ATL_TRY(cli_names_replace(args, rows, arena, err));
+    return add_new_id(args, transport, arena, err);
 }
 
 /* --- several guests --- */
@@ -201,7 +222,7 @@ static enum atl_code run_batch(struct batch *batch, struct cli_args *args, struc
 {
     ATL_JSON_AT_EXIT json_object *guests = NULL;
     struct cli_selection selection = {0};
-    ATL_TRY(fetch_guests(batch->transport, &guests, err));
+    ATL_TRY(fetch_rows(batch->transport, &atl_rpc_cluster_v1_Cluster_ListResources, &guests, err));
     ATL_TRY(cli_batch_select(args, guests, batch->arena, &selection, err));
     if (cli_batch_lacks_confirmation(args, &selection))
         return refuse_deletion(&selection, batch->arena, err);

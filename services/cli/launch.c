@@ -201,9 +201,7 @@ static void print_login(const struct launch *launch, bool has_waited)
     if (launch->address != NULL)
         (void)printf("Its address is %s.\n", launch->address);
     else if (has_waited)
-        (void)printf(
-            "Its address is not known yet. 'atoll cluster resource list --type vm --output json' shows "
-            "it later.\n");
+        (void)printf("Its address is not known yet. 'atoll list' shows it later.\n");
     if (!launch->is_vm) {
         (void)printf("Log in with:\n  atoll ct enter %s\n", launch->vmid);
         return;

@@ -400,6 +400,19 @@ class Everyday(NodeCase):
         self.assertIn("web is a virtual machine", self.atoll("ct", "config", "web", code=5))
         self.assertIn("200 is a container", self.atoll("vm", "status", "200", code=5))
 
+    def test_a_clone_needs_only_a_name_and_comes_back_by_it(self) -> None:
+        self.rest.put("/cluster/options", bin=3)
+        self.atoll("clone", "cache", "copy")
+        self.atoll("backup", "create", "copy", "--storage", "local")
+        self.atoll("delete", "copy")
+        self.atoll("vm", "create", "101")
+        self.assertRegex(self.atoll("bin", "restore", "copy", "-o", "table"),
+                         r" 102 is back on node .*\nTASK OK\nIt is back.\n$")
+        self.atoll("delete", "copy", "101", "--yes", "--for-good")
+        self.assertEqual(len(json.loads(self.atoll("backup", "list", "copy"))), 1)
+        self.atoll("backup", "guest", "restore", "copy")
+        self.atoll("delete", "copy")
+
     def test_a_tenant_learns_nothing_of_other_guests(self) -> None:
         self.atoll("vm", "create", "130", "--name", "cache", "--tags", "prod")
         self.addCleanup(self.atoll, "delete", "130")

@@ -154,7 +154,7 @@ static bool has_boolean_value(const struct reader *r)
         return false;
     const char *next = r->argv[r->at + 1];
     if (r->args->is_link || runs_program(r->args) || cli_takes_guests(r->args) ||
-        r->positional_at < r->positionals)
+        cli_lists_backups(r->args) || r->positional_at < r->positionals)
         return atl_bool_from_text(next, &value);
     return !atl_text_begins(next, "--") && strcmp(next, "-o") != 0;
 }
@@ -468,6 +468,24 @@ static enum atl_code add_guest_filter(struct reader *r, const char *word)
     return cli_view_add_option(r->args, "name", pattern, r->arena, r->err);
 }
 
+static enum atl_code read_further_argument(struct reader *r, const char *word)
+{
+    const struct cli_args *args = r->args;
+    if (cli_lists_guests(args) || cli_lists_backups(args))
+        return add_guest_filter(r, word);
+    if (cli_takes_guests(args))
+        return add_param(r, "vmid", word);
+    const char *name = args->everyday != NULL ? args->everyday->argument : NULL;
+    if (atl_text_is(name, "name") && cli_is_id(word))
+        name = "newid";
+    if (name != NULL && !was_given(args, name))
+        return add_param(r, name, word);
+    if (args->everyday != NULL && atl_text_is(args->everyday->word, "shell"))
+        return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; 'atoll exec' runs a program",
+                        word);
+    return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
+}
+
 static enum atl_code read_argument(struct reader *r, const char *word)
 {
     struct cli_args *args = r->args;
@@ -489,12 +507,8 @@ static enum atl_code read_argument(struct reader *r, const char *word)
     }
     if (args->command->rpc->path != NULL && strcmp(args->command->rpc->path, "/nodes/{node}/vzdump") == 0)
         return add_param(r, "vmid", word); /* any number of guests */
-    if (cli_lists_guests(args) || cli_lists_backups(args))
-        return add_guest_filter(r, word);
-    if (r->positional_at == r->positionals && cli_takes_guests(args))
-        return add_param(r, "vmid", word);
     if (r->positional_at == r->positionals || args->link.names != NULL)
-        return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
+        return read_further_argument(r, word);
     return add_param(r, r->positional[r->positional_at++], word);
 }
 

@@ -10,6 +10,7 @@ struct cli_everyday {
     const char *arguments;
     const char *summary;  /* NULL: it is another word for the row before it */
     const char *examples; /* a line each */
+    const char *argument; /* the option that may follow the guest as an argument, or NULL */
 };
 
 /* A NULL word ends the list. */

@@ -1,6 +1,8 @@
 /* Finds the guests that a command names. */
 #include "core/guests.h"
 
+#include "atoll/backup/v1/inventory.atl.h"
+#include "atoll/bin/v1/bin.atl.h"
 #include "core/everyday.h"
 #include "core/suggest.h"
 #include "core/view.h"
@@ -224,8 +226,56 @@ enum atl_code cli_names_replace(struct cli_args *args, json_object *guests, stru
         return ATL_OK;
     json_object *guest = NULL;
     ATL_TRY(find_guest(&search, cli_args_value(args, "vmid") ?: "", &guest));
+    for (size_t i = 0; is_container(guest) && i < args->count; i++)
+        if (strcmp(args->params[i].name, "name") == 0)
+            args->params[i].name = "hostname";
     ATL_TRY(check_options(&search, guest));
     choose_kind(args, guest);
+    return ATL_OK;
+}
+
+/* --- names of deleted guests --- */
+
+/* Both kinds of ids are digits, with an optional suffix: "104-b5436a71". */
+static bool is_former_name(const char *word)
+{
+    const size_t digits = word != NULL ? strspn(word, "0123456789") : 0;
+    return word != NULL && word[digits] != '\0' && (digits == 0 || word[digits] != '-');
+}
+
+const struct atl_rpc *cli_former_name_list(const struct cli_args *args)
+{
+    if (args->command == NULL || args->is_link || atl_text_is(args->noun, "api"))
+        return NULL;
+    if (args->command->rpc == &atl_rpc_bin_v1_Bin_Restore && is_former_name(cli_args_value(args, "entry")))
+        return &atl_rpc_bin_v1_Bin_ListEntries;
+    const bool takes_guest =
+        cli_lists_backups(args) || args->command->rpc == &atl_rpc_backup_v1_DeletedGuests_BringBack;
+    return takes_guest && is_former_name(cli_args_value(args, "guest"))
+               ? &atl_rpc_backup_v1_Inventory_ListGuests
+               : NULL;
+}
+
+enum atl_code cli_former_name_replace(struct cli_args *args, json_object *rows, struct atl_arena *arena,
+                                      struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf ids = {0};
+    const bool is_bin = args->command->rpc == &atl_rpc_bin_v1_Bin_Restore;
+    const char *key = is_bin ? "entry" : "guest";
+    const char *list = is_bin ? "bin list" : "backup guest list";
+    const char *name = cli_args_value(args, key);
+    size_t count = 0;
+    for (size_t i = 0; i < atl_json_length(rows); i++)
+        if (strcmp(text_at(atl_json_at(rows, i), "name"), name) == 0)
+            atl_buf_printf(&ids, "%s%s", count++ > 0 ? ", " : "", text_at(atl_json_at(rows, i), key));
+    if (count == 0)
+        return atl_fail(err, ATL_E_ABSENT, key, "'atoll %s' has no guest '%s'", list, name);
+    if (count > 1)
+        return atl_fail(err, ATL_E_INVALID, key, "'atoll %s' has %zu guests named '%s'; use an id: %s", list,
+                        count, name, ids.data);
+    for (size_t i = 0; i < args->count; i++)
+        if (strcmp(args->params[i].name, key) == 0)
+            args->params[i].value = atl_arena_strdup(arena, ids.data);
     return ATL_OK;
 }
 

@@ -27,6 +27,13 @@ bool cli_names_are_used(const struct cli_args *args);
 ATL_MUST_CHECK enum atl_code cli_names_replace(struct cli_args *args, json_object *guests,
                                                struct atl_arena *arena, struct atl_error *err);
 
+/* Returns the list to call if the command names a guest that may have been deleted, or else NULL. */
+const struct atl_rpc *cli_former_name_list(const struct cli_args *args);
+/* Replaces that name by its id in the rows of that list. Errors: ATL_E_ABSENT; ATL_E_INVALID it is ambiguous.
+ */
+ATL_MUST_CHECK enum atl_code cli_former_name_replace(struct cli_args *args, json_object *rows,
+                                                     struct atl_arena *arena, struct atl_error *err);
+
 struct cli_selection {
     json_object **guests; /* borrowed, each only once */
     size_t count;

@@ -24,8 +24,7 @@ static const char *const hints[ATL_REASONS] = {
         "to allow this, run atoll vm set VMID --protection 0 (for a container: atoll ct set)",
     [ATL_REASON_NO_GUEST_AGENT] =
         "install qemu-guest-agent in the guest, run atoll vm set VMID --agent 1, then stop and start the VM",
-    [ATL_REASON_NO_SUCH_GUEST] =
-        "the guest may be of the other type or on another node; see atoll vm list and atoll ct list",
+    [ATL_REASON_NO_SUCH_GUEST] = "the guest may be of the other type or on another node; see atoll list",
 };
 
 /* The errors of single parameters have no reasons. */

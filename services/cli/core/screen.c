@@ -19,7 +19,7 @@ static const char first_screen[] =
     "  atoll set web --memory 2048         also: show, status, clone, migrate\n"
     "  atoll snapshot web before-upgrade   also: snapshot list, rollback, delete\n"
     "  atoll backup create web             also: backup list\n"
-    "  atoll delete web                    undo it with: bin list, bin restore\n"
+    "  atoll delete web                    undo it with: atoll bin restore web\n"
     "  atoll task list                     what has happened; also: changes\n"
     "\n"
     "All other commands are 'atoll NOUN [OBJECT] VERB'. The main nouns:\n"
@@ -76,7 +76,7 @@ static const char *examples_of(const char *words)
         {"vm launch",
          "vm launch debian-13 web\nvm launch debian-13 db --cores 4 --memory 8192 --disk-size 100"},
         {"ct launch", "ct launch alpine cache\nct launch nginx:latest proxy --memory 256"},
-        {"backup", "backup create web --storage local\nbackup list web\nbackup guest restore 104"},
+        {"backup", "backup create web --storage local\nbackup list web\nbackup guest restore web"},
         {"backup create", "backup create web db --storage local\nbackup create --all"},
         {"task", "task list --status failed\ntask log n1:0001A2B3"},
     };
@@ -236,10 +236,11 @@ static void add_common_options(const struct cli_args *args, struct atl_arena *ar
     for (const struct atl_field **field = cli_option_fields(args->command->rpc, arena); *field != NULL;
          field++) {
         if (cli_command_field(args->ct_command, (*field)->name) == NULL ||
-            strcmp((*field)->name, "snapname") == 0 || strcmp((*field)->name, "vmid") == 0)
+            (cli_takes_guests(args) && strcmp((*field)->name, "snapname") == 0) ||
+            strcmp((*field)->name, "vmid") == 0)
             continue;
         atl_buf_text(out, title);
-        cli_help_field(*field, ((*field)->flags & ATL_F_REQUIRED) != 0, out);
+        cli_help_field(*field, false, out); /* the required ones are arguments */
         title = "";
     }
     if (args->ct_command != args->command)

@@ -567,7 +567,7 @@ static void errors_with_a_fixed_text_get_a_hint(void **state)
         {"unable to destroy CT 100 - container is running", "ct stop"},
         {"can't remove CT 100 - protection mode enabled", "--protection 0"},
         {"No QEMU guest agent configured", "--agent 1"},
-        {"Configuration file 'nodes/n1/lxc/100.conf' does not exist", "vm list"},
+        {"Configuration file 'nodes/n1/lxc/100.conf' does not exist", "atoll list"},
         {"got timeout", "no hint"},
     };
     const struct atl_errors none = {0};
