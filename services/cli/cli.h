@@ -171,6 +171,13 @@ ATL_MUST_CHECK enum atl_code cli_names_resolve(struct cli_args *args, const stru
 int cli_batch_run(struct cli_args *args, const struct cli_commands *commands,
                   const struct cli_transport *transport, struct atl_arena *arena);
 
+/* After a rollback on a terminal, tells how to start the guest if it is stopped. */
+void cli_print_if_stopped(const struct cli_args *args, const struct cli_transport *transport,
+                          const struct cli_commands *commands, struct atl_arena *arena);
+/* Prints the confirmation and the pending changes. The command has succeeded, so errors are ignored. */
+void cli_print_confirmation(const struct cli_args *args, const struct cli_transport *transport,
+                            const struct cli_commands *commands, const char *json);
+
 /* bin.c. If the task has put a guest into the bin, shows the command that brings it back on a terminal. */
 void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid);
 

@@ -59,6 +59,31 @@ enum atl_code cli_names_resolve(struct cli_args *args, const struct cli_transpor
     return add_new_id(args, transport, arena, err);
 }
 
+/* The status in a list may be some seconds old, so this asks the guest's node. A locked guest has none. */
+static bool has_status(const struct cli_args *args, const struct cli_transport *transport,
+                       const struct cli_commands *commands, const char *wanted, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    const struct atl_param params[] = {{"node", cli_args_value(args, "node")},
+                                       {"vmid", cli_args_value(args, "vmid")}};
+    const struct atl_rpc *rpc = cli_commands_find(commands, args->command->noun, "status")->rpc;
+    if (transport->call(transport->self, rpc, params, ATL_COUNT(params), &json, &(struct atl_errors){0},
+                        &(struct atl_error){0}) != ATL_OK)
+        return false;
+    const char *status =
+        cli_json_text(json.data, "qmpstatus", arena) ?: cli_json_text(json.data, "status", arena);
+    return atl_text_is(status, wanted) && cli_json_text(json.data, "lock", arena) == NULL;
+}
+
+void cli_print_if_stopped(const struct cli_args *args, const struct cli_transport *transport,
+                          const struct cli_commands *commands, struct atl_arena *arena)
+{
+    if (!args->is_link && cli_wants_table(args) && cli_wanted_type(args) != NULL &&
+        strcmp(args->command->verb, "snapshot rollback") == 0 &&
+        has_status(args, transport, commands, "stopped", arena))
+        (void)printf("It is stopped. To start it: atoll start %s\n", cli_args_value(args, "vmid"));
+}
+
 /* --- several guests --- */
 
 struct batch {
@@ -81,22 +106,12 @@ struct step {
     struct atl_errors errors;
 };
 
-/* The list's status may be some seconds old, so this asks the guest's node. */
 static bool is_needless(const struct batch *batch, const struct step *step)
 {
     const char *wanted = cli_action_of(batch->args)->status;
     if (wanted == NULL || atl_json_get(step->guest, "hastate") != NULL) /* the call also tells HA */
         return false;
-    ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const struct atl_param params[] = {{"node", cli_args_value(&step->args, "node")},
-                                       {"vmid", cli_args_value(&step->args, "vmid")}};
-    const struct atl_rpc *rpc = cli_commands_find(batch->commands, step->args.noun, "status")->rpc;
-    if (batch->transport->call(batch->transport->self, rpc, params, ATL_COUNT(params), &json,
-                               &(struct atl_errors){0}, &(struct atl_error){0}) != ATL_OK)
-        return false;
-    const char *status = cli_json_text(json.data, "qmpstatus", batch->arena)
-                             ?: cli_json_text(json.data, "status", batch->arena);
-    return atl_text_is(status, wanted) && cli_json_text(json.data, "lock", batch->arena) == NULL;
+    return has_status(&step->args, batch->transport, batch->commands, wanted, batch->arena);
 }
 
 static void begin_step(const struct batch *batch, json_object *guest, struct step *step)
@@ -104,6 +119,7 @@ static void begin_step(const struct batch *batch, json_object *guest, struct ste
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     *step = (struct step){.guest = guest};
     cli_batch_command(batch->args, guest, batch->arena, &step->args);
+    step->args.output = CLI_OUTPUT_TABLE; /* of its own messages */
     step->is_needless = is_needless(batch, step);
     if (step->is_needless)
         return;
@@ -132,6 +148,8 @@ static void print_success(const struct batch *batch, const struct step *step)
     label[0] = (char)(label[0] & ~0x20);
     if (step->is_needless)
         (void)printf("%s is already %s.\n", label, action->status);
+    else if (action->is_setting)
+        cli_print_confirmation(&step->args, batch->transport, batch->commands, "null");
     else if (batch->args->no_follow)
         (void)printf("%s: %s\n", label, step->upid ?: "done");
     else

@@ -203,7 +203,7 @@ static void print_login(const struct launch *launch, bool has_waited)
     else if (has_waited)
         (void)printf("Its address is not known yet. 'atoll list' shows it later.\n");
     if (!launch->is_vm) {
-        (void)printf("Log in with:\n  atoll ct enter %s\n", launch->vmid);
+        (void)printf("Log in with:\n  atoll shell %s\n", launch->vmid);
         return;
     }
     if (!launch->has_cloudinit) {

@@ -121,9 +121,8 @@ static enum atl_code print_view(const struct cli_args *args, const struct cli_tr
     return ATL_OK;
 }
 
-/* Prints the confirmation and the pending changes. The command has succeeded, so errors are ignored. */
-static void print_confirmation(const struct cli_args *args, const struct cli_transport *transport,
-                               const struct cli_commands *commands, const char *json)
+void cli_print_confirmation(const struct cli_args *args, const struct cli_transport *transport,
+                            const struct cli_commands *commands, const char *json)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -225,7 +224,7 @@ static enum atl_code confirm_command(const struct cli_args *args, const struct c
 {
     if (args->is_link)
         cli_links_print_outcome(args, transport);
-    print_confirmation(args, transport, commands, json);
+    cli_print_confirmation(args, transport, commands, json);
     /* Scripts take the task's id from the last line of pvesh. */
     return has_followed && atl_text_is(args->link.program, "pvesh") ? cli_print_answer(args, json, err)
                                                                     : ATL_OK;
@@ -254,8 +253,10 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     code = cli_backup_end(code, &err);
     if (code == ATL_OK && (follow || upid == NULL))
         code = confirm_command(args, transport, commands, json.data, follow, &err);
-    if (code == ATL_OK && follow)
+    if (code == ATL_OK && follow) {
         cli_bin_print_undo(args, transport, upid);
+        cli_print_if_stopped(args, transport, commands, arena);
+    }
     if (code == ATL_OK)
         code = finish_command(args, transport, &err);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);

@@ -362,8 +362,9 @@ class Everyday(NodeCase):
         self.atoll("vm", "snapshot", "create", "web", "second")
         self.assertEqual(self.atoll("snapshot", "ls", "web", "--columns", "name", "--sort", "name", "--no-header").split(),
                          ["current", "first", "second"])
-        self.atoll("set", "cache", "--memory", "96")
-        self.atoll("snapshot", "rollback", "cache", "first")
+        self.assertEqual(self.atoll("set", "web", "cache", "--memory", "96M").count("was changed"), 2)
+        self.assertEqual(self.config("lxc", 200)["memory"], 96)
+        self.assertIn("atoll start 200", self.atoll("snapshot", "rollback", "cache", "first", "-o", "table"))
         self.assertNotEqual(self.config("lxc", 200)["memory"], 96)
         for line, wanted in (("snapshot rollback cache ", ["first"]), ("start ca", ["cache"]), ("vm start w", ["web"]),
                              ("stop --tag sm", ["small"]), ("vm launch debian-13", ["debian-13"])):

@@ -165,7 +165,7 @@ class Launch(unittest.TestCase):
 
     def test_a_container_runs_the_newest_release(self) -> None:
         output = self.shell("atoll ct launch alpine web --disk-size 1 --net0 name=eth0,bridge=vmbr0,ip=dhcp,host-managed=1")
-        self.assertRegex(output, rf"(?s){ALPINE}.*address is {self.env.ct_address(100)}\.\n.*atoll ct enter 100\n$")
+        self.assertRegex(output, rf"(?s){ALPINE}.*address is {self.env.ct_address(100)}\.\n.*atoll shell 100\n$")
         self.server.files.clear()
         self.rest.wait(self.launch(101, "lxc", image="alpine", password="long enough", start=1, **{"disk-size": 1}))
         self.assertEqual([self.config(vmid, "lxc").get("cmode") for vmid in (100, 101)], ["shell", None])

@@ -620,6 +620,7 @@ static enum atl_code check_complete(struct reader *r)
         return ATL_OK; /* --all takes the place of the nodes */
     if (args->command == NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "a verb is required; see atoll %s --help", args->noun);
+    ATL_TRY(cli_guest_values_read(args, r->arena, r->err));
     if (cli_takes_guests(args))
         return cli_guests_finish(args, r->arena, r->err);
     ATL_TRY(check_positionals(r));

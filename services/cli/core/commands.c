@@ -153,6 +153,14 @@ const struct cli_command *cli_commands_find_synonym(const struct cli_commands *c
     const char *space = strrchr(verb, ' ');
     const char *last = space != NULL ? space + 1 : verb;
     const bool is_guest = atl_text_is(full_noun(noun), "qemu") || atl_text_is(full_noun(noun), "lxc");
+    if (strcmp(noun, "user") == 0) { /* `atoll user create` is `atoll user user create` */
+        const char *words = atl_arena_format(arena, "user %s", strcmp(verb, "add") == 0 ? "create" : verb);
+        const struct cli_command *command =
+            cli_commands_find(commands, noun, words)
+                ?: cli_commands_find_synonym(commands, "access", words, arena);
+        if (command != NULL && *cli_commands_next_words(commands, noun, verb, arena) == NULL)
+            return command;
+    }
     if (is_guest && strcmp(verb, "show") == 0)
         return cli_commands_find(commands, noun, "config");
     for (size_t i = 0; i < ATL_COUNT(synonyms); i++) {

@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/inventory.atl.h"
 #include "atoll/cluster/v1/cluster.atl.h"
+#include "pure/number.h"
 #include "pure/text.h"
 
 const struct cli_everyday cli_everyday_commands[] = {
@@ -32,14 +33,19 @@ const struct cli_everyday cli_everyday_commands[] = {
      "snapshot web before-upgrade\nsnapshot --tag prod before-upgrade\nsnapshot list web\n"
      "snapshot rollback web before-upgrade\nsnapshot delete web before-upgrade",
      NULL},
+    {"rollback", "vm", "GUEST NAME",
+     "Returns a guest to a snapshot. Its present disks and settings are lost.",
+     "rollback web before-upgrade --start", NULL},
     {"status", "vm", "GUEST",
      "Shows the state and resource usage of a guest. 'atoll cluster status' shows that of the cluster.",
      "status web", NULL},
     {.word = "info"},
     {"show", "vm", "GUEST", "Shows the configuration of a guest.", "show web", NULL},
     {.word = "config"},
-    {"set", "vm", "GUEST", "Changes the configuration of a guest.",
-     "set web --memory 2048 --cores 2\nset web --tags prod,shop --onboot 1", NULL},
+    {"set", "vm", "GUEST...", "Changes the configuration of guests.",
+     "set web --memory 2G --cores 2\nset web db --tags prod,shop --onboot 1\nset web --name shop\n"
+     "set web --scsi1 local:100\nset cache --mp0 local:10,mp=/data",
+     NULL},
     {"clone", "vm", "GUEST [NAME]",
      "Copies a guest or a template. Without --newid, the copy gets the next free id.", "clone web web2",
      "name"},
@@ -80,6 +86,12 @@ static bool is_own_command(const struct cli_args *args)
     return args->command != NULL && !args->is_link && !atl_text_is(args->noun, "api");
 }
 
+static bool is_guest_command(const struct cli_args *args)
+{
+    return is_own_command(args) &&
+           (strcmp(args->command->noun, "qemu") == 0 || strcmp(args->command->noun, "lxc") == 0);
+}
+
 bool cli_lists_backups(const struct cli_args *args)
 {
     return is_own_command(args) && args->command->rpc->service == &atl_svc_backup_v1_Inventory;
@@ -96,13 +108,13 @@ const struct cli_action *cli_action_of(const struct cli_args *args)
         {.verb = "resume", .done = "was resumed"},
         {.verb = "snapshot create", .done = "has the new snapshot"},
         {.verb = "delete", .done = "was deleted", .deletes = true},
+        {.verb = "set", .is_setting = true},
     };
-    if (!is_own_command(args) ||
-        (strcmp(args->command->noun, "qemu") != 0 && strcmp(args->command->noun, "lxc") != 0))
+    if (!is_guest_command(args))
         return NULL;
     for (size_t i = 0; i < ATL_COUNT(actions); i++)
         if (strcmp(actions[i].verb, args->command->verb) == 0)
-            return &actions[i];
+            return !actions[i].is_setting || args->everyday != NULL ? &actions[i] : NULL;
     return NULL;
 }
 
@@ -121,7 +133,9 @@ static size_t count_guests(const struct cli_args *args)
 
 bool cli_is_batch(const struct cli_args *args)
 {
-    return cli_takes_guests(args) && (args->everyday != NULL || args->tag != NULL || count_guests(args) > 1);
+    const struct cli_action *action = cli_action_of(args);
+    return action != NULL &&
+           ((args->everyday != NULL && !action->is_setting) || args->tag != NULL || count_guests(args) > 1);
 }
 
 bool cli_is_id(const char *word)
@@ -144,10 +158,39 @@ enum atl_code cli_guests_finish(struct cli_args *args, struct atl_arena *arena, 
     if (cli_command_field(args->command, "snapname") != NULL && cli_args_value(args, "snapname") == NULL)
         take_snapshot_name(args);
     if (args->tag != NULL && count_guests(args) > 0)
-        return atl_fail(err, ATL_E_INVALID, "tag", "give either guests or --tag, not both");
+        return atl_fail(err, ATL_E_INVALID, "tag", "give either guests or --tag, not both%s",
+                        cli_action_of(args)->is_setting ? "; --tags sets the tags" : "");
     if (args->tag == NULL && count_guests(args) == 0)
         return atl_fail(err, ATL_E_INVALID, "vmid", "the guest is missing; see atoll %s --help",
                         cli_typed_words(args, arena));
+    return ATL_OK;
+}
+
+/* Returns NULL unless the text is a whole number of MiB with a unit. */
+static const char *mebibytes_of(const char *text, struct atl_arena *arena)
+{
+    const size_t digits = strspn(text, "0123456789.");
+    uint64_t bytes = 0;
+    if (text[digits] == '\0' || (text[digits + 1] != '\0' && strcmp(text + digits + 1, "B") != 0 &&
+                                 strcmp(text + digits + 1, "iB") != 0))
+        return NULL;
+    if (!atl_size_from_text(atl_arena_strndup(arena, text, digits + 1), &bytes) || bytes % (1U << 20) != 0)
+        return NULL;
+    return atl_arena_format(arena, "%" PRIu64, bytes >> 20);
+}
+
+enum atl_code cli_guest_values_read(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
+{
+    static const char *const sizes[] = {"memory", "swap", "balloon"};
+    if (!is_guest_command(args))
+        return ATL_OK;
+    const char *id = cli_args_value(args, "vmid") ?: "";
+    if (strcmp(args->command->verb, "create") == 0 && id[0] >= 'a' && id[0] <= 'z')
+        return atl_fail(err, ATL_E_INVALID, "vmid",
+                        "create takes an id; for a name, use 'atoll %s launch IMAGE %s'", args->noun, id);
+    for (size_t i = 0; i < args->count; i++)
+        if (ATL_TEXTS_HAVE(sizes, ATL_COUNT(sizes), args->params[i].name))
+            args->params[i].value = mebibytes_of(args->params[i].value, arena) ?: args->params[i].value;
     return ATL_OK;
 }
 

@@ -42,7 +42,7 @@ const char *cli_guest_label(json_object *guest, struct atl_arena *arena)
 const char *cli_wanted_type(const struct cli_args *args)
 {
     const char *path = args->command->rpc->path ?: "";
-    if (args->everyday != NULL && args->ct_command != args->command)
+    if (args->ct_command != NULL && args->ct_command != args->command)
         return NULL;
     if (atl_text_is(args->command->noun, "qemu") || strstr(path, "/qemu/{vmid}") != NULL)
         return "qemu";

@@ -33,7 +33,7 @@ static const struct parameter_hint {
     enum atl_phrase phrase;
     const char *text;
 } parameter_hints[] = {
-    {"memory", ATL_PHRASE_WRONG_TYPE, "--memory is a number of MiB without a unit: write 2048 for 2 GiB"},
+    {"memory", ATL_PHRASE_WRONG_TYPE, "--memory is a number of MiB: write 2048 for 2 GiB"},
     {"net", ATL_PHRASE_NAME_IS_MISSING,
      "a container's interface needs a name, as in --net0 name=eth0,bridge=vmbr0"},
 };

@@ -16,9 +16,9 @@ static const char first_screen[] =
     "  atoll image list                    the images that you can launch\n"
     "  atoll start web cache               also: shutdown, stop (at once), reboot\n"
     "  atoll shell cache                   also: console, exec cache -- PROGRAM\n"
-    "  atoll set web --memory 2048         also: show, status, clone, migrate\n"
-    "  atoll snapshot web before-upgrade   also: snapshot list, rollback, delete\n"
-    "  atoll backup create web             also: backup list\n"
+    "  atoll set web --memory 2G --tags a  also: show, status, clone, migrate\n"
+    "  atoll snapshot web before-upgrade   also: snapshot list, rollback\n"
+    "  atoll backup create web             to restore it, see: backup --help\n"
     "  atoll delete web                    undo it with: atoll bin restore web\n"
     "  atoll task list                     what has happened; also: changes\n"
     "\n"
@@ -76,7 +76,12 @@ static const char *examples_of(const char *words)
         {"vm launch",
          "vm launch debian-13 web\nvm launch debian-13 db --cores 4 --memory 8192 --disk-size 100"},
         {"ct launch", "ct launch alpine cache\nct launch nginx:latest proxy --memory 256"},
-        {"backup", "backup create web --storage local\nbackup list web\nbackup guest restore web"},
+        {"backup", "backup create web --storage local\nbackup list web --columns time,volid\n"
+                   "backup guest restore web            brings a deleted guest back\n"
+                   "vm create 120 --archive VOLID       restores a copy of a VM\n"
+                   "ct create 120 --restore 1 --ostemplate VOLID"},
+        {"user", "user create ann@pve --password -\nuser list"},
+        {"vm disk", "vm set web --scsi1 local:100        adds a disk of 100 GiB"},
         {"backup create", "backup create web db --storage local\nbackup create --all"},
         {"task", "task list --status failed\ntask log n1:0001A2B3"},
     };

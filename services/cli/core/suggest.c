@@ -68,16 +68,26 @@ static const char *find_other_word(const char *noun, const char *word)
         {NULL, "pause", "suspend"},
         {NULL, "copy", "clone"},
         {NULL, "move", "migrate"},
-        {NULL, "rollback", "snapshot rollback"},
+        {NULL, "tag", "set GUEST... --tags A,B"},
+        {NULL, "tags", "set GUEST... --tags A,B"},
+        {NULL, "rename", "set GUEST --name NAME"},
+        {NULL, "df", "storage list"},
         {NULL, "snapshots", "snapshot list"},
         {NULL, "launch", "vm launch' or 'atoll ct launch"},
         {NULL, "create", "vm launch' or 'atoll ct launch"},
         {NULL, "run", "vm launch' or 'atoll ct launch"},
-        {NULL, "restore", "backup guest restore' or 'atoll bin restore"},
+        {NULL, "restore", "bin restore GUEST', or a restore in 'atoll backup --help"},
         {NULL, "undo", "changes' or 'atoll bin restore"},
         {NULL, "log", "task list' or 'atoll node journal"},
         {NULL, "logs", "task list' or 'atoll node journal"},
-        {"backup", "restore", "backup guest restore"},
+        {"backup", "restore",
+         "backup guest restore' for a deleted guest, or a restore in 'atoll backup --help"},
+        {"vm", "restore", "vm create NEWID --archive BACKUP"},
+        {"ct", "restore", "ct create NEWID --restore 1 --ostemplate BACKUP"},
+        {"disk", "add", "vm set GUEST --scsi1 STORAGE:GIB"},
+        {"vm", "disk add", "vm set GUEST --scsi1 STORAGE:GIB"},
+        {"vm", "disk create", "vm set GUEST --scsi1 STORAGE:GIB"},
+        {"ct", "volume add", "ct set GUEST --mp0 STORAGE:GIB,mp=/PATH"},
         {"vm", "exec", "vm agent exec"},
     };
     for (size_t i = 0; i < ATL_COUNT(rows); i++)
@@ -119,32 +129,39 @@ static const char *find_usual_verb(const char *word)
     return word;
 }
 
-/* Returns the first command that has an object before this verb. */
+/* Returns the only command that has an object before this verb, or NULL. */
 static const char *find_with_object(const struct cli_commands *commands, const char *noun, const char *word,
                                     struct atl_arena *arena)
 {
     const struct cli_command *first = cli_commands_find(commands, noun, NULL);
     const char *end = atl_arena_format(arena, " %s", word);
+    const char *found = NULL;
+    size_t count = 0;
     for (const struct cli_command *command = first;
-         command < commands->items + commands->count && strcmp(command->noun, first->noun) == 0; command++)
-        if (atl_text_ends(command->verb, end))
-            return command->verb;
-    return NULL;
+         command < commands->items + commands->count && strcmp(command->noun, first->noun) == 0; command++) {
+        if (!atl_text_ends(command->verb, end))
+            continue;
+        found = command->verb;
+        count++;
+    }
+    return count == 1 ? found : NULL;
 }
 
 const char *cli_suggest_verb(const struct cli_commands *commands, const struct cli_args *args,
                              const char *object, const char *word, struct atl_arena *arena)
 {
     struct cli_nearest nearest = {.typed = find_usual_verb(word)};
-    if (args->is_link)
-        return NULL;
-    if (object == NULL && find_other_word(args->noun, word) != NULL)
-        return find_other_word(args->noun, word);
+    const char *other =
+        find_other_word(args->noun, object != NULL ? atl_arena_format(arena, "%s %s", object, word) : word);
+    if (args->is_link || other != NULL)
+        return args->is_link ? NULL : other;
     for (const char **next = cli_commands_next_words(commands, args->noun, object, arena); *next != NULL;
          next++)
         cli_nearest_offer(&nearest, *next);
     if (nearest.word == NULL && object == NULL)
-        nearest.word = find_with_object(commands, args->noun, nearest.typed, arena);
+        nearest.word = find_with_object(commands, args->noun, word, arena);
+    if (nearest.word == NULL && object == NULL && strcmp(args->noun, "backup") == 0)
+        return atl_arena_format(arena, "backup create %s", word);
     if (nearest.word == NULL)
         return NULL;
     const char *verb = object != NULL ? atl_arena_format(arena, "%s %s", object, nearest.word) : nearest.word;
@@ -168,12 +185,14 @@ const char *cli_suggest_option(const struct cli_args *args, const char *name, st
 {
     static const char *const common[] = {"output", "help", "node", "host", "no-follow"};
     static const char *const of_lists[] = {"columns", "filter", "sort", "status", "tag", "type", "pool"};
-    static const char *const others[][2] = {{"ram", "memory"},    {"cpus", "cores"},
-                                            {"name", "hostname"}, {"name", "snapname"},
-                                            {"hostname", "name"}, {"disk", "disk-size"}};
+    static const char *const others[][2] = {{"failed", "errors"}, {"ram", "memory"},    {"cpus", "cores"},
+                                            {"name", "hostname"}, {"name", "snapname"}, {"hostname", "name"},
+                                            {"disk", "disk-size"}};
     struct cli_nearest nearest = {.typed = name};
-    if (strcmp(name, "format") == 0 || strcmp(name, "output-format") == 0 || strcmp(name, "json") == 0)
+    if (strcmp(name, "format") == 0 || strcmp(name, "output-format") == 0)
         return "output";
+    if (strcmp(name, "json") == 0 || strcmp(name, "csv") == 0 || strcmp(name, "yaml") == 0)
+        return atl_arena_format(arena, "output %s", name);
     for (size_t i = 0; i < ATL_COUNT(others); i++)
         if (strcmp(others[i][0], name) == 0 && cli_command_field(args->command, others[i][1]) != NULL)
             return others[i][1];

@@ -582,8 +582,8 @@ static void common_mistakes_in_options_get_a_hint(void **state)
 {
     struct fixture *f = *state;
     static const char *const cases[][3] = {
-        {"vm", "--memory=2G", "MiB"},
-        {"ct", "--memory=2G", "MiB"},
+        {"vm", "--memory=lots", "MiB"},
+        {"ct", "--memory=lots", "MiB"},
         {"ct", "--net1=bridge=vmbr0", "name=eth0"},
         {"vm", "--cores=2G", "no hint"},
     };
