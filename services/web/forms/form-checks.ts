@@ -14,8 +14,9 @@ function isMissing({ spec, fields, values, params }: Content, name: string): boo
     if (values[name] || params[name]) return false;
     if (spec.needed?.(values).includes(name)) return true;
     const { required, type } = fieldOf(fields, name)!;
-    // An edit need not repeat what it cannot read, and a part is required only within its property string.
-    const isExempt = name.includes('.') || (spec.current && !spec.current[name] && !spec.extra?.[name]);
+    // An edit may leave empty what was empty, and a part is required only within its property string.
+    const isEdit = Object.keys(spec.current ?? {}).some((key) => key !== 'digest');
+    const isExempt = name.includes('.') || (isEdit && !spec.current![name]);
     return Boolean(required) && type !== 'boolean' && !isExempt && !derive(spec.effective, values)?.[name];
 }
 
