@@ -136,6 +136,7 @@ class Browser:
             if not (found := self.run(FIND, ".subtabs a, a[role=menuitem]", name, True)):
                 if self.all("[role=menu]"):
                     self.keys(Keys.ESCAPE)
+                    return False  # the menu hid the row, which may have the tab by now
                 for more in self.all(".subtabs button"):
                     more.click()
                 found = self.run(FIND, "a[role=menuitem]", name, True)
