@@ -65,7 +65,7 @@ class Changes(FormCase):
         self.assertEqual(rest.get(f"{rules}/0")["dport"], "7950")
 
         page.open("/changes")
-        page.find("li.change .tag", "deleted since")
+        page.find("li.change .tag", "deleted later")
         page.inspect("changes-datacenter")
         page.click("li.change a", f"Node {self.env.name}")
         page.find("nav [aria-current]", "Changes")

@@ -3,6 +3,8 @@ import { atSite } from './site';
 import { endsWithWarnings } from './wording';
 
 export interface Task {
+    /** The name of its guest, which is in the bin now. */
+    formerName?: string;
     upid: string;
     /** Set only if it runs at another site than the page shows. */
     site?: string;

@@ -13,13 +13,14 @@ import { notifyError } from './notices';
 import { Table, type Column } from './parts';
 
 /** Returns a name such as "Start · web (100)". */
-export function describeTask({ site, type, id }: Task): string {
+export function describeTask({ site, type, id, formerName }: Task): string {
     const action = type.endsWith('-cleanup') ? 'cleanup' : type.replace(/^(qm|vz)(?!igrate|dump)/, '');
     const name = [type, action].map(t.known).find((text) => text !== type && text !== action) ?? type;
     const guest =
         id && (site ? (others.get(`${site}:qemu/${id}`) ?? others.get(`${site}:lxc/${id}`)) : findGuest(id));
     const object = [site, id].filter(Boolean).join('/');
-    return object ? `${name} · ${guest ? `${guest.name} (${object})` : object}` : name;
+    const title = guest ? guest.name : formerName;
+    return object ? `${name} · ${title ? `${title} (${object})` : object}` : name;
 }
 
 export async function stopTask(task: Task): Promise<void> {

@@ -86,7 +86,8 @@ function ObjectName({ entry }: { entry: Entry }) {
     );
 }
 
-function titleOf({ part, action, difference = [] }: Entry): string {
+function titleOf({ part, action, task, difference = [] }: Entry): string {
+    if (!part && action === 'create' && parseUpid(task)?.type === 'binrestore') return t('broughtBack');
     const [kind, name] = split(part);
     const snapshot = difference.find(isSnapshotName);
     if (snapshot) return t(snapshot.after ? 'snapshotTaken' : 'snapshotDeleted', { name });

@@ -1,7 +1,10 @@
 // The recent tasks of the cluster.
+import { call } from '../../app/api';
 import { query, setQuery } from '../../app/router';
+import { hasPlace } from '../../app/sites';
 import { allTasks } from '../../app/tasks';
 import { outcomeOf, type Task } from '../../core/task';
+import { useFresh } from '../../forms/data';
 import { Card } from '../../ui/parts';
 import { describeTask, TaskTable } from '../../ui/tasks';
 import { t } from '../../texts/tasks';
@@ -19,7 +22,18 @@ export function OnlyFailed() {
     );
 }
 
+/** A user who may not read the bin sees only the ids of deleted guests. */
+function useNamedTasks(): Task[] {
+    const { data = [] } = useFresh('bin', async () => (hasPlace('/bin') ? call('GET /cluster/bin', {}) : []));
+    const guests = data.filter(({ type }) => type !== 'volume').sort((a, b) => (a.time ?? 0) - (b.time ?? 0));
+    return allTasks.value.map((task) => {
+        const entry = guests.find(({ vmid, time = 0 }) => String(vmid) === task.id && time >= task.starttime);
+        return entry && !task.site ? { ...task, formerName: entry.name } : task;
+    });
+}
+
 export default function Tasks() {
+    const tasks = useNamedTasks();
     const text = query.value.get('q') ?? '';
     const words = text.toLowerCase().split(/\s+/);
     const matches = (task: Task) => {
@@ -43,7 +57,7 @@ export default function Tasks() {
                 <OnlyFailed />
             </div>
             <Card>
-                <TaskTable tasks={allTasks.value.filter(matches)} />
+                <TaskTable tasks={tasks.filter(matches)} />
             </Card>
         </div>
     );
