@@ -138,8 +138,8 @@ class Actions(GuestCase):
         page.click("[aria-label=many-new]")
         page.fill(".guest-bar input", "many-7120")
         self.act_on_selection("Delete")
-        self.assertRegex(page.read_preview(), r"Lost for good\n7120: Snapshot before.*\n7121: Snapshot before.*\n7122: The guest"
-                                              r"[\s\S]*many-new \(7122\)")
+        self.assertRegex(page.read_preview(), r"Lost for good\n7120: Snapshot before.*\n7121: Snapshot before.*\n"
+                                              r"7122: The guest[\s\S]*many-new \(7122\)")
         page.inspect("delete-many")
         page.agree("Delete", "3")
         page.find(".notice", "Delete · 3 guests: done")

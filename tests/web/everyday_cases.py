@@ -166,6 +166,9 @@ class Everyday(FormCase):
         self.page.go("/guests")
         self.page.find(".subtabs", "Pools")
         self.page.inspect("guests-and-pools")
+        self.page.press("Create", ".top")
+        self.page.press("New fleet")
+        self.page.find(".side-panel [name=fleet]")
 
     def test_filters_take_one_row_and_the_button_of_a_long_panel_is_in_sight(self) -> None:
         page = self.page

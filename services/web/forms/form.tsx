@@ -123,6 +123,7 @@ function Problems({ form }: { form: FormState }) {
     useEffect(() => {
         const first = box.current?.closest('form')?.querySelector('.input:has(> .input-error)');
         (first?.querySelector<HTMLElement>('input, select, textarea') ?? box.current)?.focus();
+        first?.scrollIntoView({ block: 'center' }); // its reason stands below it
     }, [form.failures]);
     if (!form.problem) return null;
     return (

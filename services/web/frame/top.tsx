@@ -1,10 +1,11 @@
 // The top bar.
 import { session } from '../app/api';
-import { isDesktopUser, mayCreateGuests } from '../app/rights';
+import { isDesktopUser, mayBelow, mayCreateGuests } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
 import { phone, systemIsDark, theme } from '../app/settings';
 import { currentSite, isLocal } from '../app/site';
+import { hasPlace } from '../app/sites';
 import { MANUAL } from '../core/help';
 import { atSite, LOCAL } from '../core/site';
 import { addressOf } from '../pages/places';
@@ -49,6 +50,21 @@ function createItems(): MenuItem[] {
         }));
 }
 
+function fleetItems(): MenuItem[] {
+    if (!hasPlace('/fleets') || !mayBelow('/fleets', 'VM.Allocate')) return [];
+    const forms = [
+        ['/fleets', 'newFleet'],
+        ['/desktop-pools', 'newDesktopPool'],
+        ['/kubernetes', 'newKubernetes'],
+    ] as const;
+    return forms.map(([place, key]) => ({
+        icon: 'copy',
+        label: t(key),
+        group: 1,
+        run: () => go(`${place}?add=1`),
+    }));
+}
+
 export function Top() {
     return (
         <header class={isLocal ? 'top' : 'top far'}>
@@ -82,7 +98,13 @@ export function Top() {
                 </>
             )}
             {mayCreateGuests() && (
-                <Menu label={common('create')} icon="plus" kind="main" text items={createItems} />
+                <Menu
+                    label={common('create')}
+                    icon="plus"
+                    kind="main"
+                    text
+                    items={() => [...createItems(), ...fleetItems()]}
+                />
             )}
             <Menu label={session.value?.username ?? ''} icon="user" text items={accountItems} />
         </header>
