@@ -181,6 +181,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.storage_rbd": ("services/storage-worker/",),
     "component.disks": (STORAGE + "disks/", "services/storage-worker/disks/", "common/tool/"),
     "component.storage_tools": (STORAGE + "content/", "common/tool/"),
+    "component.advice": (*VM, COMPUTE + "launch/", COMPUTE + "core/launch/"),
     "component.start_check": (*VM, *CT, COMPUTE + "check/", *IMPORT, STORAGE + "import/"),
     "component.storage_node": (STORAGE,),
     "component.storage_types": (STORAGE, "services/storage-worker/", "tools/storage-plugin/"),

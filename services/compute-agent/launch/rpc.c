@@ -13,17 +13,12 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "bus/handlers.h"
 #include "core/launch/preset.h"
-#include "core/vm/domxml.h"
 #include "ct/ct.h"
 #include "launch/launch.h"
 #include "pure/pack.h"
 #include "pure/text.h"
 #include "task/request.h"
 #include "vm/vm.h"
-
-#define CPU_TIMEOUT ATL_SECOND
-
-static const char safe_cpu[] = "x86-64-v2-AES"; /* assumed for a node that does not answer */
 
 struct launch_op { /* lives in the arena of the request */
     struct compute_agent *compute;
@@ -34,11 +29,6 @@ struct launch_op { /* lives in the arena of the request */
     const Atoll__Image__V1__Resolved *resolved;
     struct atl_error error;
     size_t waiting;
-};
-
-struct cpu_call {
-    struct launch_op *op;
-    const char *node;
 };
 
 /* --- the creation --- */
@@ -179,54 +169,26 @@ static struct launch_op *begin_launch(const struct launch_op *begun,
 
 /* --- the processor --- */
 
-static const char *own_cpu_level(const struct compute_agent *compute, struct atl_arena *arena)
-{
-    const struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
-    if (qemu->accel != NULL && strcmp(qemu->accel, "tcg") == 0)
-        return "x86-64-v3"; /* the emulator has no AVX-512 */
-    const char *level = compute_cpu_host_level(compute_read_optional_file("/proc/cpuinfo", arena), arena);
-    return qemu->accel == NULL ? compute_cpu_lower_level(level, "x86-64-v3") : level;
-}
-
 static void handle_cpu_level(struct compute_agent *compute, struct atl_request *request,
                              const Atoll__Qemu__V1__CpuLevelRequest *in)
 {
     (void)in;
     Atoll__Qemu__V1__CpuLevel reply = pb_qemu_cpu_level();
-    pb_qemu_cpu_level_set_model(&reply, own_cpu_level(compute, atl_request_arena(request)));
+    pb_qemu_cpu_level_set_model(&reply, compute_own_cpu_level(compute, atl_request_arena(request)));
     atl_request_reply(request, &reply.base);
 }
 
-static void on_cpu_level(const struct atl_reply *reply, void *user)
+static void on_cpu_known(const char *model, void *user)
 {
-    const struct cpu_call *call = user;
-    const bool is_known = reply->code == ATL_OK;
-    if (!is_known)
-        atl_request_warn(call->op->request,
-                         "cpu: node '%s' does not tell its processor, so the model is at most %s", call->node,
-                         safe_cpu);
-    call->op->facts.cpu = compute_cpu_lower_level(
-        call->op->facts.cpu, is_known ? ((const Atoll__Qemu__V1__CpuLevel *)reply->output)->model : safe_cpu);
-    finish_call(call->op);
+    struct launch_op *op = user;
+    op->facts.cpu = model;
+    finish_call(op);
 }
 
 static void ask_cpu_levels(struct launch_op *op)
 {
-    const struct atl_directory *directory = op->compute->program->directory;
-    struct atl_arena *arena = atl_request_arena(op->request);
-    const Atoll__Qemu__V1__CpuLevelRequest question = pb_qemu_cpu_level_request();
-    op->facts.cpu = own_cpu_level(op->compute, arena);
-    for (size_t i = 0; i < atl_directory_count(directory); i++) {
-        const struct atl_directory_node *node = atl_directory_at(directory, i);
-        if (node->associate || strcmp(node->node, op->compute->options.node) == 0)
-            continue;
-        struct cpu_call *call = atl_arena_new(arena, struct cpu_call);
-        *call = (struct cpu_call){op, atl_arena_strdup(arena, node->node)};
-        op->waiting++;
-        (void)atl_bus_call(op->compute->bus, &atl_rpc_qemu_v1_Launcher_GetCpuLevel, &question.base,
-                           &(const struct atl_call_options){.node = call->node, .deadline = CPU_TIMEOUT},
-                           on_cpu_level, call);
-    }
+    op->waiting++;
+    compute_ask_cpu_level(op->compute, op->request, on_cpu_known, op);
 }
 
 /* --- the methods --- */
@@ -322,6 +284,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     (void)err;
     ATL_SERVE(compute->bus, qemu_v1_Launcher, compute);
     ATL_SERVE(compute->bus, lxc_v1_Launcher, compute);
+    compute_serve_advice(compute);
     *ret_self = compute;
     return ATL_OK;
 }

@@ -6,9 +6,12 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/launch.msg.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "atoll/qemu/v1/qemu.msg.h"
+#include "core/vm/advice.h"
+#include "core/vm/domxml.h"
 #include "pure/text.h"
 
-enum { WORDS = 13 };
+enum { WORDS = 14 };
 
 Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl_arena *arena)
 {
@@ -110,7 +113,7 @@ static const char *address_keys(const Atoll__Guest__V1__FirstInterface *interfac
 
 /* The word "boot" comes last, and has no value yet. */
 static struct expansion collect_words(const struct compute_launch_facts *facts, uint32_t disk_gib,
-                                      struct atl_arena *arena)
+                                      uint32_t queues, struct atl_arena *arena)
 {
     const bool has_format = facts->format != NULL && strcmp(facts->kind, "vm") == 0;
     const char *format = has_format ? atl_arena_format(arena, ",format=%s", facts->format) : "";
@@ -120,20 +123,22 @@ static struct expansion collect_words(const struct compute_launch_facts *facts, 
             : atl_arena_format(arena, "%s:%" PRIu32 "%s", facts->storage, disk_gib, format);
     const bool has_vlan = facts->interface != NULL && facts->interface->has_vlan;
     const char *vlan = has_vlan ? atl_arena_format(arena, ",tag=%" PRIu32, facts->interface->vlan) : "";
-    return (struct expansion){arena,
-                              {{"disk", disk},
-                               {"storage", facts->storage},
-                               {"format", format},
-                               {"bridge", facts->bridge},
-                               {"vlan", vlan},
-                               {"address", address_keys(facts->interface, arena)},
-                               {"cpu", facts->cpu},
-                               {"iso", facts->iso},
-                               {"drivers", facts->drivers},
-                               {"cloudinit", facts->disk_image},
-                               {"user", facts->user},
-                               {"password", facts->has_password ? "" : NULL},
-                               {"boot", NULL}}};
+    return (struct expansion){
+        arena,
+        {{"disk", disk},
+         {"storage", facts->storage},
+         {"format", format},
+         {"bridge", facts->bridge},
+         {"vlan", vlan},
+         {"queues", queues > 0 ? atl_arena_format(arena, ",queues=%" PRIu32, queues) : ""},
+         {"address", address_keys(facts->interface, arena)},
+         {"cpu", facts->cpu},
+         {"iso", facts->iso},
+         {"drivers", facts->drivers},
+         {"cloudinit", facts->disk_image},
+         {"user", facts->user},
+         {"password", facts->has_password ? "" : NULL},
+         {"boot", NULL}}};
 }
 
 /* Refuses a VLAN or an address that the guest would not get. */
@@ -205,6 +210,17 @@ static enum atl_code decode_settings(const struct expansion *expansion, const At
     return ATL_OK;
 }
 
+static uint32_t count_queues(const Atoll__Qemu__V1__Preset *preset, const ProtobufCMessage *given)
+{
+    if (strcmp(preset->type, "vm") != 0)
+        return 0;
+    Atoll__Qemu__V1__Config config =
+        given != NULL ? *(const Atoll__Qemu__V1__Config *)given : pb_qemu_config();
+    if (!config.has_cores)
+        pb_qemu_config_set_cores(&config, preset->cores);
+    return compute_advised_queues(compute_vcpus_now(&config));
+}
+
 enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
                                    const struct compute_launch_facts *facts, const ProtobufCMessage *given,
                                    struct atl_arena *arena, struct compute_launch_plan *ret_plan,
@@ -217,7 +233,7 @@ enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
         return ATL_E_INVALID;
     struct compute_launch_plan plan = {.disk_gib =
                                            facts->disk_gib != 0 ? facts->disk_gib : preset->disk_size};
-    struct expansion expansion = collect_words(facts, plan.disk_gib, arena);
+    struct expansion expansion = collect_words(facts, plan.disk_gib, count_queues(preset, given), arena);
     const char *cd_drive = find_user_of(&expansion, preset, "{iso}");
     plan.drive = find_user_of(&expansion, preset, "{disk}");
     expansion.words[WORDS - 1].value =

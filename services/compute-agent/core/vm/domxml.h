@@ -105,6 +105,7 @@ void compute_net_xml(const struct compute_guest *guest, const Atoll__Qemu__V1__N
 
 /* For hotplug with virtio-scsi-single: the controller of scsiINDEX. */
 void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t index, struct compute_xml *xml);
+bool compute_scsi_is_virtio(const Atoll__Qemu__V1__Config *config);
 bool compute_scsi_is_single(const Atoll__Qemu__V1__Config *config);
 bool compute_drive_wants_iothread(const Atoll__Qemu__V1__Config *config, const struct compute_drive *drive);
 /* In a running domain: the number of I/O threads, the lowest id that no device uses, and a SCSI controller.

@@ -44,7 +44,7 @@ bool compute_scsi_is_single(const Atoll__Qemu__V1__Config *config)
     return strcmp(scsi_hardware(config), "virtio-scsi-single") == 0;
 }
 
-static bool scsi_virtio(const Atoll__Qemu__V1__Config *config)
+bool compute_scsi_is_virtio(const Atoll__Qemu__V1__Config *config)
 {
     return strcmp(scsi_model(config), "virtio-scsi") == 0;
 }
@@ -272,7 +272,7 @@ static void disk_address(const struct compute_guest *guest, const struct compute
     uint32_t bus = 0;
     uint32_t target = 0;
     uint32_t unit = item->index;
-    const bool has_own_lun = (compute_has_pve_hardware(config) && scsi_virtio(config)) ||
+    const bool has_own_lun = (compute_has_pve_hardware(config) && compute_scsi_is_virtio(config)) ||
                              (compute_has_hardware_3(config) && atl_text_is(config->scsihw, "megasas"));
     if (item->bus == COMPUTE_VIRTIO) {
         compute_xml_pci_address(config, COMPUTE_PCI_VIRTIO, item->index, xml);
@@ -472,7 +472,8 @@ void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t ind
 static void scsi_controllers(const struct compute_guest *guest, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Config *config = guest->config;
-    uint32_t count = config->scsihw != NULL && scsi_virtio(config) && !compute_scsi_is_single(config) ? 1 : 0;
+    uint32_t count =
+        config->scsihw != NULL && compute_scsi_is_virtio(config) && !compute_scsi_is_single(config) ? 1 : 0;
     for (size_t i = 0; i < config->n_scsi; i++) {
         uint32_t index = config->scsi[i]->index % 31;
         uint32_t need = 1;

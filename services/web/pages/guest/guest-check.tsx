@@ -7,6 +7,7 @@ import { Button } from '../../ui/button';
 import { Note } from '../../ui/note';
 import { Loaded, Skeleton } from '../../ui/parts';
 import { t } from '../../texts/guest-actions';
+import { GuestAdvice } from './guest-advice';
 import type { GuestProps } from './guest-tabs';
 import { useTaskLog, type Progress } from '../activity/task-log';
 
@@ -35,6 +36,7 @@ export default function GuestCheck({ guest }: GuestProps) {
         <Panel title={t('check')} onClose={closePanel}>
             <div class="stack">
                 <Loaded from={started}>{(task) => <Findings key={task.upid} task={task} />}</Loaded>
+                {guest.type === 'qemu' && <GuestAdvice guest={guest} isOpen />}
                 <div class="buttons">
                     <Button icon="restart" onClick={started.reload}>
                         {t('checkAgain')}

@@ -57,10 +57,17 @@ export function settingRefusal(guest: Guest, name: string, value = ''): string |
     return needed.length === 0 ? lacks(path, 'VM.Config.Options') : undefined;
 }
 
-/** Drops pending changes. A device that stays after all gets its place in the boot order back. */
+/**
+ * Drops pending changes. A device that stays after all gets its place in the boot order back.
+ * A volume that would move to another bus stays in its old drive alone.
+ */
 export function revert(guest: Guest, { values, pending }: GuestConfig, names: string[]): Promise<boolean> {
     const leftBoot = (name: string) => !values[name] && pending.boot?.split(/[=;]/).includes(name);
-    const all = names.some(leftBoot) ? [...names, 'boot'] : names;
+    const volumeOf = (name: string) => (values[name] || pending[name] || '').split(',')[0];
+    const volumes = names.map(volumeOf).filter((volume) => volume.includes(':'));
+    const drives = Object.keys(pending).filter((name) => volumes.includes(volumeOf(name)));
+    const some = [...new Set([...names, ...drives])];
+    const all = some.some(leftBoot) ? [...some, 'boot'] : some;
     const call = requestGuest(guest, 'PUT', '/config', { revert: all.join(',') });
     return runChange(`${t('revert')} · ${names.map(labelOf).join(', ')}`, call);
 }

@@ -27,6 +27,7 @@ import { t as common } from '../../texts/common';
 import { t as forms } from '../../texts/forms';
 import { t as guestWords } from '../../texts/guest';
 import { t } from '../../texts/hardware';
+import { GuestAdvice } from './guest-advice';
 import { configForm, revert, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
 import {
     describeBoot,
@@ -255,6 +256,7 @@ function Hardware({ guest, config }: Props) {
                     bootDevices(config.values).length > 0 && (
                         <Note text={t('bootsNothing')} cure={editBoot} />
                     )}
+                {guest.type === 'qemu' && <GuestAdvice guest={guest} />}
                 <Cards {...{ guest, config, devices }} />
             </div>
         </Split>
