@@ -29,7 +29,7 @@ VALID_VALUES = {"vmid": "100", "userid": ADMIN, "sid": "vm:100", "size": "1G", "
                 "pos": "0", "cidr": "10.0.0.0/24", "prefix": "10.0.0.0/24", "ip": "10.0.0.9", "timezone": "UTC",
                 "contact": "a@example.org",
                 "target-endpoint": f"host=127.0.0.1,apitoken=PVEAPIToken={ADMIN}!name={SECRET}"}
-VALUES_BY_PATH = {"/cluster/changes/": {"id": "1-1-0"},
+VALUES_BY_PATH = {"/cluster/changes/": {"id": "1-1-0"}, "/advice/": {"id": "cpu"},
                   "/change-owner": {"group": "vm/100"}, "/replication": {"id": "100-0"}, "/sites/": {"guests": "b/100"},
                   "/kubernetes/": {"url": "https://127.0.0.1"}, "/query-site-address": {"address": "127.0.0.1:8006"},
                   "/kubernetes-versions": {"version": "1.99.0", "end-of-life": "2099-01-01"},

@@ -30,9 +30,9 @@ from support.testbed import Testbed
 
 GUIDES = Path(TOP, "docs", "guides")
 # Each guide finds the guests and storages that the earlier ones have made.
-ORDER = ("storage", "vms", "containers", "images", "network", "cloud-init", "snapshots", "clones", "bin", "backup",
-         "backup-store", "backup-guests", "users", "notifications", "firewall", "warnings", "proof", "cluster", "sdn",
-         "migration", "replication", "ha")
+ORDER = ("storage", "vms", "vm-speed", "containers", "images", "network", "cloud-init", "snapshots", "clones", "bin",
+         "backup", "backup-store", "backup-guests", "users", "notifications", "firewall", "warnings", "proof", "cluster",
+         "sdn", "migration", "replication", "ha")
 # Commands that show a state which takes a while, with a pattern of the settled state.
 SETTLES = {"atoll list": r"running +10\.", "atoll ha status --columns id,status": r"\(n\d, started\)",
            "atoll replication status": r"\bok\b", "atoll cluster token create": r"/",
