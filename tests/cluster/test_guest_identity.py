@@ -6,7 +6,7 @@ from typing import Any
 
 import support_path  # noqa: F401
 from support.cases import TestbedCase, finish_task
-from support.rest import TaskError
+from support.rest import ApiError, TaskError
 from support.sites import LIMIT_S, link_sites, mirror_backups
 from support.testbed import Testbed
 from support.testbed_guests import run_task
@@ -78,6 +78,8 @@ class Plans(unittest.TestCase):
         self.back_up_and_pull()
         second = self.create(2, 100)
         self.assertRaisesRegex(TaskError, "backups with its id on storage 'mirror' are of another guest", self.perform, "check")
+        self.assertRaisesRegex(ApiError, "backups of a recovery plan", self.testbed.rest(1).delete,
+                               "/nodes/n1/storage/mirror/prunebackups", former=1)
         self.back_up_and_pull()
         self.perform("move")
         self.assertEqual((self.row(1)["identity"], self.row(1)["owner"]), (second, "recovery-plan/dr"))

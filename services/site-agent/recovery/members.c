@@ -81,9 +81,10 @@ static enum atl_code drop_deleted(struct site_run *run, struct atl_error *err)
             site_guest_find(&run->here, &guests, vmid).node != NULL)
             state->members[kept++] = member;
         else
-            site_report_note(
-                run, "guest %" PRIu32 " no longer exists here, so its old guest %" PRIu32 " stays locked",
-                vmid, member->vmid);
+            site_report_note(run,
+                             "guest %" PRIu32 " no longer exists here, so its old guest %" PRIu32
+                             " stays locked; unlock or delete that at its site",
+                             vmid, member->vmid);
     }
     state->n_members = kept;
     return ATL_OK;

@@ -87,16 +87,24 @@ enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err)
     return ATL_OK;
 }
 
+/* It also covers the guests that an interrupted return has brought home. */
 void site_run_back_up_returned(struct site_run *run)
 {
+    struct atl_map guests = {0};
+    struct atl_error error = {0};
+    if (site_api_index_guests(&run->there, &guests, &error) != ATL_OK) {
+        site_report_note(run, "the guests have no backup since their return, so keep their copies here: %s",
+                         error.text);
+        return;
+    }
     for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
          guest_run++) {
-        struct atl_error error = {0};
-        if (guest_run->member->is_here || guest_run->member->copy_time == 0 ||
-            guest_run->target.node == NULL || atl_task_stopped(run->call->task))
+        const struct site_guest guest = site_guest_find(&run->there, &guests, guest_run->member->vmid);
+        if (guest_run->member->is_here || guest_run->member->copy_time == 0 || guest.node == NULL ||
+            !site_guard_has_id(guest_run->member, guest.identity, false) || atl_task_stopped(run->call->task))
             continue;
         atl_task_log(run->call->task, "guest %" PRIu32 ": backup at its site", guest_run->member->vmid);
-        if (start_backup(run, guest_run, &guest_run->target, false, &error) != ATL_OK ||
+        if (start_backup(run, guest_run, &guest, false, &error) != ATL_OK ||
             site_api_wait_task(&run->there, ATL_STEAL(guest_run->task), &error) != ATL_OK)
             site_report_note(run,
                              "guest %" PRIu32 " has no backup since its return, so keep its copy here: %s",

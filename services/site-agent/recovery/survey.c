@@ -185,8 +185,9 @@ static enum atl_code check_same_guest(const struct site_guest_run *guest_run, co
 {
     if (site_guard_has_id(guest_run->member, guest->identity, guest->api->site == NULL))
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "the id %" PRIu32 " %s belongs to another guest now", guest->vmid,
-                    guest->api->site == NULL ? "here" : "at the site");
+    return atl_fail(err, ATL_E_STATE, NULL, "the id %" PRIu32 " %s belongs to another guest now%s",
+                    guest->vmid, guest->api->site == NULL ? "here" : "at the site",
+                    guest->api->site == NULL ? "; return the others with --guests" : "");
 }
 
 static enum atl_code read_source(struct survey *survey, struct site_guest_run *guest_run,

@@ -19,8 +19,8 @@ static enum atl_code check_guests(const struct site_run *run, struct atl_error *
         return ATL_OK;
     if (count == 1)
         return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 ": %s", first->vmid, first->error);
-    return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " and %zu more: %s", first->vmid, count - 1,
-                    first->error);
+    return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 ": %s; the report has the faults of %zu more",
+                    first->vmid, first->error, count - 1);
 }
 
 static bool has_step(const struct site_run *run, enum site_step step)

@@ -1,9 +1,11 @@
 /* /nodes/{node}/storage/{storage}/prunebackups: the preview, and the task that prunes. */
+#include "atoll/recovery/v1/recovery.atl.h"
 #include "atoll/storage/v1/job.msg.h"
 #include "atoll/storage/v1/prune.msg.h"
 #include "backup/listing.h"
 #include "bus/handlers.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "task/preview.h"
 
 static const char *retention_of(struct storage_job *job)
@@ -26,6 +28,26 @@ static struct storage_backups select_backups(struct storage_job *job)
                                     .keeps_none = prune->former && prune->prune_backups == NULL};
 }
 
+/* The guests of another site count as former ones, and a recovery plan needs their backups. */
+static enum atl_code check_no_plan(struct storage_job *job)
+{
+    const struct atl_file *file = atl_tree_cache_get(job->agent->tree_cache, "recovery.cfg");
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    if (file != NULL && atl_sections_decode(&atl_msg_recovery_v1_Plan, "type", "plan", file->bytes,
+                                            file->size, &job->arena, &sections, &count, NULL) != ATL_OK)
+        return atl_fail(&job->err, ATL_E_STATE, "former", "cannot read the recovery plans in recovery.cfg");
+    for (size_t i = 0; i < count; i++) {
+        const Atoll__Recovery__V1__Plan *plan = (const void *)sections[i].message;
+        if (plan != NULL && atl_text_is(plan->storage, job->storage->id))
+            return atl_fail(
+                &job->err, ATL_E_INVALID, "former",
+                "storage '%s' has the backups of a recovery plan, whose guests are at another site",
+                job->storage->id);
+    }
+    return ATL_OK;
+}
+
 /* Returns NULL if it has failed the request. */
 static struct storage_job *begin_job(struct storage_agent *agent, struct atl_request *request,
                                      const ProtobufCMessage *input)
@@ -37,6 +59,8 @@ static struct storage_job *begin_job(struct storage_agent *agent, struct atl_req
         return NULL;
     if (storage_job_storage(job, prune->storage, STORAGE_BACKUP) == ATL_OK)
         job->code = atl_retention_parse(retention_of(job), &rules, &job->err);
+    if (job->code == ATL_OK && prune->former)
+        job->code = check_no_plan(job);
     if (job->code == ATL_OK)
         return job;
     storage_job_fail(job);
