@@ -127,6 +127,7 @@ class Trust(ApiCase):
         log = self.perform("return", guests=DB)
         self.assertRegex(log, "(?s)guest 1101 no longer exists here.*guest 500 did not come with the plan")
         self.assertEqual(home.get(PLAN)["place"], "mixed")
+        self.assertIn("is paused until all guests have returned", self.perform("check"))
         self.perform("return")
         self.assertEqual(self.rights(far), {("/pool/shop", "ann@pve"), (f"/vms/{WEB}", "ann@pve")})
         self.assertIn("new", [row["group"] for row in far.get("/cluster/firewall/groups")])
@@ -157,6 +158,7 @@ class Trust(ApiCase):
 
         self.assertIn("guest 103 came after that time", self.perform("recover", confirm=1, force=1, before=before))
         self.assertEqual((self.running(1), self.running(2)), ({WEB + OFFSET, DB + OFFSET}, set()))
+        self.assertIn(f"guest {WEB} is here already", self.perform("recover", confirm=1, force=1, before=before))
         self.assertEqual(self.rights(home), {("/pool/shop", "bob@pve"), ("/vms/1100", "ann@pve")})
         self.assertEqual([row["cidr"] for row in home.get("/cluster/firewall/ipset/staff")], ["192.0.2.2"])
         self.assertEqual([row["action"] for row in home.get("/cluster/firewall/groups/web")], ["DROP", "ACCEPT"])

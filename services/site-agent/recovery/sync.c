@@ -143,6 +143,14 @@ const char *site_sync_find_mismatch(struct site_run *run)
     return NULL;
 }
 
+static bool has_returned_guest(const struct site_run *run)
+{
+    for (size_t i = 0; i < run->state->n_members; i++)
+        if (!run->state->members[i]->is_here && run->state->members[i]->copy_time != 0)
+            return true;
+    return false;
+}
+
 void site_sync_review(struct site_run *run)
 {
     const Atoll__Datastore__V1__Sync *job = NULL;
@@ -152,8 +160,14 @@ void site_sync_review(struct site_run *run)
     const char *mismatch = site_sync_find_mismatch(run);
     if (mismatch != NULL)
         site_report_difference(run, "%s", mismatch);
-    if (run->state->paused_schedule != NULL)
+    if (run->state->paused_schedule != NULL) {
+        if (has_returned_guest(run))
+            site_report_difference(run,
+                                   "the sync job %s is paused until all guests have returned, so run it by "
+                                   "hand for those that have",
+                                   name);
         return;
+    }
     if (job->last_failure != NULL)
         site_report_difference(run, "the last run of the sync job %s has not copied all backups: %s", name,
                                job->last_failure);
