@@ -133,6 +133,8 @@ class Return(ApiCase):
         self.assertIn("guest 301 already runs here", self.perform("recover", confirm=1, force=1))
         self.assertEqual({row["vmid"]: row["status"] for row in self.home.get("/nodes/n1/lxc")},
                          {CT + OFFSET: "running", 1300: "stopped", 301: "running"})
+        self.perform("return", guests=CT)
+        self.assertIn("is paused until all guests have returned", self.perform("check"))
 
     def test_6_the_deletion_of_a_plan_removes_the_storages_of_its_return(self) -> None:
         self.kill_at("return", "backup-ahead", guests=300)

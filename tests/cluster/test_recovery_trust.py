@@ -127,7 +127,6 @@ class Trust(ApiCase):
         log = self.perform("return", guests=DB)
         self.assertRegex(log, "(?s)guest 1101 no longer exists here.*guest 500 did not come with the plan")
         self.assertEqual(home.get(PLAN)["place"], "mixed")
-        self.assertIn("is paused until all guests have returned", self.perform("check"))
         self.perform("return")
         self.assertEqual(self.rights(far), {("/pool/shop", "ann@pve"), (f"/vms/{WEB}", "ann@pve")})
         self.assertIn("new", [row["group"] for row in far.get("/cluster/firewall/groups")])
