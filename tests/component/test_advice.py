@@ -24,21 +24,21 @@ class Advice(unittest.TestCase):
     def get(self, vmid: int, what: str, **params: Any) -> Any:
         return self.env.rest.get(self.env.path("qemu", vmid, what), **params)
 
-    def task(self, *parts: object, **params: Any) -> None:
+    def finish(self, *parts: object, **params: Any) -> None:
         self.env.rest.wait(self.env.rest.post(self.env.path(*parts), **params), 300)
 
     def kinds(self, vmid: int) -> dict[str, str]:
         return {row["id"]: row["kind"] for row in self.get(vmid, "advice")}
 
     def test_a_running_vm_takes_all_advice_at_its_next_start(self) -> None:
-        self.task("qemu", vmid=100, memory=128, cores=4, agent=1, ostype="l26", boot="order=ide2;sata0", start=1,
+        self.finish("qemu", vmid=100, memory=128, cores=4, agent=1, ostype="l26", boot="order=ide2;sata0", start=1,
                   sata0=f"local:0,import-from={IMAGE},format=qcow2,serial=root", ide0="local:0.01,model=old,format=qcow2",
                   scsi0="local:0.01,format=qcow2", ide2="none,media=cdrom", net0="e1000,bridge=vmbr0,firewall=1",
                   net1="virtio,bridge=vmbr0", net2="virtio,bridge=vmbr0,queues=1")
         before, pids = self.get(100, "config"), self.env.qemu_pids()
         self.assertEqual(self.kinds(100),
                          {"cpu": "old-processor", "disks": "emulated-disks", "net0": "emulated-card", "net1": "one-queue"})
-        self.task("qemu", 100, "snapshot", snapname="slow")
+        self.finish("qemu", 100, "snapshot", snapname="slow")
         check = self.env.atoll("vm", "check", "100")
         self.assertIn("atoll vm advice apply 100 disks", check.stdout + check.stderr)
         for name in self.kinds(100):
@@ -50,8 +50,8 @@ class Advice(unittest.TestCase):
                          ["digest", "parent", "scsi0"])
         self.assertEqual(self.env.qemu_pids(), pids)
 
-        self.task("qemu", 100, "status", "stop")
-        self.task("qemu", 100, "status", "start")
+        self.finish("qemu", 100, "status", "stop")
+        self.finish("qemu", 100, "status", "start")
         self.env.wait_for_agent(100, 300)
         after = self.get(100, "config")
         self.assertEqual([name for name in after if name.startswith(("unused", "sata", "ide0"))], [])
@@ -63,12 +63,12 @@ class Advice(unittest.TestCase):
         self.assertEqual(threads.count("thread_id"), 3)
         self.assertIsNotNone(self.env.vm_address(100))
 
-        self.task("qemu", 100, "snapshot", "slow", "rollback")
+        self.finish("qemu", 100, "snapshot", "slow", "rollback")
         self.assertEqual(self.get(100, "config")["sata0"], before["sata0"])
 
     def test_the_advice_needs_the_rights_of_its_change(self) -> None:
         rest = self.env.rest
-        self.task("qemu", vmid=101, virtio0="local:0.01", virtio1="local:0.01,iothread=0")
+        self.finish("qemu", vmid=101, virtio0="local:0.01", virtio1="local:0.01,iothread=0")
         self.assertEqual([(row["kind"], row["settings"]) for row in self.get(101, "advice")],
                          [("old-processor", "cpu"), ("no-io-thread", "virtio0")])
         rest.post("/access/roles", roleid="Cpu", privs="VM.Audit,VM.Config.CPU")
@@ -85,7 +85,7 @@ class Advice(unittest.TestCase):
 
     def test_the_preset_needs_no_advice(self) -> None:
         for vmid, cores, queues in ((102, 2, None), (103, 12, "8")):
-            self.task("launch", "qemu", vmid=vmid, image=IMAGE, cores=cores, start=0, **{"disk-size": 1})
+            self.finish("launch", "qemu", vmid=vmid, image=IMAGE, cores=cores, start=0, **{"disk-size": 1})
             self.assertEqual(self.kinds(vmid), {})
             parts = dict(part.split("=") for part in self.get(vmid, "config")["net0"].split(","))
             self.assertEqual(parts.get("queues"), queues)

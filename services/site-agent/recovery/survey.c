@@ -473,6 +473,16 @@ static void report_stragglers(const struct survey *survey)
     }
 }
 
+static void report_kept_data(struct site_run *run, const struct site_guest_run *guest_run)
+{
+    if (run->verb == SITE_RECOVER && run->options->before != 0)
+        site_report_note(
+            run,
+            "guest %" PRIu32
+            " is here already and keeps its data; to go back in time, restore a backup over guest %" PRIu32,
+            guest_run->member->vmid, guest_run->report->local_vmid);
+}
+
 static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *guest_run,
                                   struct atl_error *err)
 {
@@ -492,12 +502,8 @@ static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *
     find_pools(survey, guest_run);
     if (!has_arrived && survey->from == NULL)
         skip_if_needless(survey, guest_run);
-    if (has_arrived && run->verb == SITE_RECOVER && run->options->before != 0)
-        site_report_note(
-            run,
-            "guest %" PRIu32
-            " is here already and keeps its data; to go back in time, restore a backup over guest %" PRIu32,
-            guest_run->member->vmid, guest_run->report->local_vmid);
+    if (has_arrived)
+        report_kept_data(run, guest_run);
     if (guest_run->steps == 0)
         return ATL_OK;
     if (has_arrived && (guest_run->target.node != NULL || guest_run->member->restoring == NULL)) {

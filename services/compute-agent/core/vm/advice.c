@@ -100,17 +100,34 @@ static const char *take_scsi_drive(const struct advisor *advisor, uint32_t *next
     return NULL;
 }
 
-/* Proposes the faster form of each disk. A disk that changes its bus keeps its place in the boot order. */
+static void rename_in_order(const char **order, size_t count, const char *old_name, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(order[i], old_name) == 0)
+            order[i] = name;
+}
+
+static void propose_boot_order(struct advisor *advisor, const char *const *order, size_t count)
+{
+    if (count == 0)
+        return;
+    const char *boot = atl_arena_format(advisor->arena, "boot=order=%s", order[0]);
+    for (size_t i = 1; i < count; i++)
+        boot = atl_arena_format(advisor->arena, "%s;%s", boot, order[i]);
+    pb_qemu_advice_add_set(advisor->advice, advisor->arena, &advisor->set_capacity, boot);
+}
+
+/* Proposes the faster form of each slow disk. A disk that changes its bus keeps its place in the boot order.
+ */
 static void propose_disks(struct advisor *advisor, const struct compute_drive *drives, size_t count)
 {
-    struct atl_arena *arena = advisor->arena;
     const char *order[COMPUTE_BOOT_MAX];
-    const size_t order_count = compute_boot_order(advisor->config, arena, order);
+    const size_t order_count = compute_boot_order(advisor->config, advisor->arena, order);
     const char *moved = "";
     uint32_t next = 0;
     bool needs_controller = false;
     for (const struct compute_drive *item = drives; item < drives + count; item++) {
-        if (!is_data_disk(item) || !compute_list_has(advisor->advice->settings, item->name))
+        if (!compute_list_has(advisor->advice->settings, item->name))
             continue;
         const char *name = is_ata(item) ? take_scsi_drive(advisor, &next) : item->name;
         if (name == NULL)
@@ -119,9 +136,9 @@ static void propose_disks(struct advisor *advisor, const struct compute_drive *d
         item->drive->model = NULL; /* only IDE and SATA have it */
         propose(advisor, name, item->name);
         needs_controller |= item->bus != COMPUTE_VIRTIO;
-        moved = is_ata(item) ? compute_list_add(moved, item->name, arena) : moved;
-        for (size_t i = 0; i < order_count; i++)
-            order[i] = strcmp(order[i], item->name) == 0 ? name : order[i];
+        if (is_ata(item))
+            moved = compute_list_add(moved, item->name, advisor->arena);
+        rename_in_order(order, order_count, item->name, name);
     }
     if (needs_controller && !compute_scsi_is_single(advisor->config)) {
         pb_qemu_config_set_scsihw(advisor->config, "virtio-scsi-single");
@@ -130,11 +147,7 @@ static void propose_disks(struct advisor *advisor, const struct compute_drive *d
     if (moved[0] == '\0')
         return;
     pb_qemu_advice_set_delete(advisor->advice, moved);
-    const char *boot = "boot=order=";
-    for (size_t i = 0; i < order_count; i++)
-        boot = atl_arena_format(arena, "%s%s%s", boot, i > 0 ? ";" : "", order[i]);
-    if (order_count > 0)
-        pb_qemu_advice_add_set(advisor->advice, arena, &advisor->set_capacity, boot);
+    propose_boot_order(advisor, order, order_count);
 }
 
 /* One advice covers all disks, because they share the controller. Emulated disks come first. */
