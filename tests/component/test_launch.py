@@ -87,7 +87,7 @@ class Launch(unittest.TestCase):
         self.assertIn("packages:\n  - qemu-guest-agent\n", self.shell("qm cloudinit dump 100 user"))
         self.shell("pvesm free local:import/debian-13-cloud-amd64.qcow2; qm snapshot 100 one --vmstate 1; qm rollback 100 one\n"
                    "qm clone 100 101 --full; vzdump 100 --storage local\n"
-                   f"qmrestore $(ls {self.folder}/dump/*.vma*) 102 --unique --start")
+                   f"qmrestore $(ls {self.folder}/dump/*.vma) 102 --unique --start")
         self.env.wait_for_agent(102)
 
     def test_the_first_interface_gets_a_vlan_and_an_address(self) -> None:

@@ -61,6 +61,7 @@ class Step(BaseHTTPRequestHandler):
 
 class FakeNodes(socketserver.ThreadingTCPServer):
     daemon_threads = True
+    allow_reuse_address = True
 
     def __init__(self) -> None:
         super().__init__((ADDRESS, 80), Step)
@@ -74,6 +75,7 @@ class FakeNodes(socketserver.ThreadingTCPServer):
 
     def stop(self) -> None:
         self.shutdown()
+        self.server_close()
         for name in list(self.processes):
             self.kill(name)
         shutil.rmtree(self.folder)

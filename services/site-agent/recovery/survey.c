@@ -475,7 +475,7 @@ static void report_stragglers(const struct survey *survey)
 
 static void report_kept_data(struct site_run *run, const struct site_guest_run *guest_run)
 {
-    if (run->verb == SITE_RECOVER && run->options->before != 0)
+    if (run->verb == SITE_RECOVER && run->options->before != 0 && guest_run->member->is_here)
         site_report_note(
             run,
             "guest %" PRIu32
@@ -502,8 +502,6 @@ static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *
     find_pools(survey, guest_run);
     if (!has_arrived && survey->from == NULL)
         skip_if_needless(survey, guest_run);
-    if (has_arrived)
-        report_kept_data(run, guest_run);
     if (guest_run->steps == 0)
         return ATL_OK;
     if (has_arrived && (guest_run->target.node != NULL || guest_run->member->restoring == NULL)) {
@@ -625,6 +623,7 @@ enum atl_code site_run_survey(struct site_run *run, struct atl_error *err)
         if (run->call->task != NULL)
             atl_task_progress(run->call->task, run->verb == SITE_CHECK ? (double)i / (double)run->count : 0,
                               "checking guest %" PRIu32, guest_run->member->vmid);
+        report_kept_data(run, guest_run);
         if (guest_run->steps != 0 && survey_guest(&survey, guest_run, &error) != ATL_OK)
             site_guest_run_fail(run, guest_run, error.text);
         pb_recovery_guest_report_set_node(guest_run->report, guest_run->target.node);
