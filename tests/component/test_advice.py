@@ -32,9 +32,9 @@ class Advice(unittest.TestCase):
 
     def test_a_running_vm_takes_all_advice_at_its_next_start(self) -> None:
         self.finish("qemu", vmid=100, memory=128, cores=4, agent=1, ostype="l26", boot="order=ide2;sata0", start=1,
-                  sata0=f"local:0,import-from={IMAGE},format=qcow2,serial=root", ide0="local:0.01,model=old,format=qcow2",
-                  scsi0="local:0.01,format=qcow2", ide2="none,media=cdrom", net0="e1000,bridge=vmbr0,firewall=1",
-                  net1="virtio,bridge=vmbr0", net2="virtio,bridge=vmbr0,queues=1")
+                    sata0=f"local:0,import-from={IMAGE},format=qcow2,serial=root", ide0="local:0.01,model=old,format=qcow2",
+                    scsi0="local:0.01,format=qcow2", ide2="none,media=cdrom", net0="e1000,bridge=vmbr0,firewall=1",
+                    net1="virtio,bridge=vmbr0", net2="virtio,bridge=vmbr0,queues=1")
         before, pids = self.get(100, "config"), self.env.qemu_pids()
         self.assertEqual(self.kinds(100),
                          {"cpu": "old-processor", "disks": "emulated-disks", "net0": "emulated-card", "net1": "one-queue"})
