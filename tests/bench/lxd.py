@@ -38,7 +38,7 @@ class Link(http.client.HTTPConnection):
 class Lxd:
     """The daemon, without storages or images. stop() cleans up."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, start_s=30):
         program = shutil.which("/usr/libexec/incus/incusd") or shutil.which("lxd")
         if program is None:
             raise Absent("it is not installed (package lxd or incus-base)")
@@ -50,7 +50,7 @@ class Lxd:
                                         env={**os.environ, "LXD_DIR": folder, "INCUS_DIR": folder}, start_new_session=True)
         self.link = Link(os.path.join(folder, "unix.socket"))
         try:
-            self.wait_ready(30)
+            self.wait_ready(start_s)
         except BaseException as error:
             self.stop()
             if isinstance(error, (OSError, subprocess.CalledProcessError)):

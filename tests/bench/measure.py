@@ -61,6 +61,12 @@ class Client:
             raise SystemExit(f"{method} {path}: {answer.status} {answer.reason}")
         return json.loads(body)["data"]
 
+    def offers(self, path: str) -> bool:
+        self.connection.request("GET", "/api2/json" + path, headers=self.headers)
+        answer = self.connection.getresponse()
+        answer.read()
+        return answer.status == 200
+
     def await_status(self, path):
         """An older commit refuses `wait`, and is polled."""
         if self.may_wait:

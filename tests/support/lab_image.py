@@ -14,7 +14,7 @@ from typing import Any
 from .debian import bootstrap, packages_of, related_packages, remove, run
 from .paths import TOP
 
-FULL, EMPTY, STORAGE, FAULTS = "lab", "lab-empty", "lab-storage", "lab-faults"
+FULL, EMPTY, STORAGE, FAULTS, BENCH = "lab", "lab-empty", "lab-storage", "lab-faults", "lab-bench"
 SYSTEM = ["systemd", "systemd-sysv", "udev", "dbus", "kmod", "initramfs-tools", "zstd", "linux-image-amd64", "qemu-guest-agent",
           "apparmor", "ifupdown", "procps"]
 FOR_TESTS = ["iputils-ping", "ovmf", "quota", "frr", "frr-pythontools", "tcpdump", "ifenslave", "isc-dhcp-client"]
@@ -96,7 +96,8 @@ def contents(deb: str, kind: str, release: int) -> tuple[list[str], list[str]]:
     """The packages that are installed in an image, and those in apt's cache."""
     if kind == EMPTY:
         return SYSTEM, related_packages(deb, "Depends")
-    extra = {STORAGE: FOR_STORAGE, FAULTS: FOR_FAULTS}.get(kind, FOR_TESTS)
+    for_bench = ["lvm2", "thin-provisioning-tools", "lxd" if release == 12 else "incus-base"]
+    extra = {STORAGE: FOR_STORAGE, FAULTS: FOR_FAULTS, BENCH: for_bench}.get(kind, FOR_TESTS)
     needed = related_packages(deb, "Depends", "Recommends")
     return sorted({*needed, *SYSTEM, *packages_of(release, "guest", "witness"), *extra}), []
 
