@@ -1,9 +1,8 @@
 #!/usr/bin/python3
-"""Nodes of the last stored format work beside nodes of this tree, and are upgraded under running guests.
+"""Nodes of the stored format 3 work beside nodes of this tree, and are upgraded under running guests.
 
 The tests run in the order of their names. The first run builds that commit, so it needs the history of the repository.
 """
-import fcntl
 import os
 import re
 import subprocess
@@ -13,10 +12,10 @@ from typing import Any
 
 import support_path  # noqa: F401
 from support.cli import atoll_command
-from support.commands import run
 from support.deploy import guests
 from support.guest_identity import identity_in, without_identity
-from support.paths import BUILD, TOP
+from support.paths import BUILD
+from support.released import build_released
 from support.rest import ApiError, Rest, TaskError
 from support.skips import require_root
 from support.testbed import Testbed
@@ -34,27 +33,6 @@ COUNT = "echo $n | dd of=/dev/vdb bs=512 seek=$n conv=sync,fsync && echo $n >>/d
 FILES = "cd /dev/shm/pve; tail -n +1 *.cfg ceph.conf ha/*.cfg sdn/*.cfg firewall/* nodes/*/lxc/* nodes/*/qemu-server/*"
 
 
-def build_released() -> str:
-    Rest.checks_answers = False  # the old release fails some checks
-    source = os.path.join(TOP, "build", f"released-{COMMIT}")
-    with open(f"{source}.lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # two tests share the build
-        return build_in(source)
-
-
-def build_in(source: str) -> str:
-    if not os.path.exists(os.path.join(source, "CMakeLists.txt")):
-        os.makedirs(source, exist_ok=True)
-        run("git", "-C", TOP, "archive", "--output", f"{source}.tar", COMMIT)
-        run("tar", "-xf", f"{source}.tar", "-C", source)
-    build = os.path.join(source, "build", "release")
-    if not os.path.exists(os.path.join(build, "done")):
-        run("cmake", "--preset", "release", "-S", source, timeout=600)
-        run("ninja", "-C", build, "programs", timeout=3600)
-        run("touch", os.path.join(build, "done"))
-    return build
-
-
 class Released(unittest.TestCase):
     testbed: Testbed
     vm: Vm
@@ -62,7 +40,7 @@ class Released(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.testbed = testbed = Testbed(f"released{os.getpid()}", build_released())
+        cls.testbed = testbed = Testbed(f"released{os.getpid()}", build_released(COMMIT))
         cls.addClassCleanup(testbed.down)
         testbed.up(3)
         testbed.make_cluster()
@@ -203,7 +181,7 @@ class Bin(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m,mode=755", "none", folder], check=True)  # it has room
         self.addCleanup(subprocess.run, ["umount", "--lazy", folder], check=True)
-        testbed = Testbed(f"bin{os.getpid()}", build_released())
+        testbed = Testbed(f"bin{os.getpid()}", build_released(COMMIT))
         self.addCleanup(testbed.down)
         testbed.up(3)
         testbed.make_cluster()
@@ -238,7 +216,7 @@ class Production(unittest.TestCase):
     """The old release sets everything up. Container 202 is a web server on a private network, and 203 is its client."""
 
     def setUp(self) -> None:
-        self.testbed = testbed = Testbed(f"prod{os.getpid()}", build_released())
+        self.testbed = testbed = Testbed(f"prod{os.getpid()}", build_released(COMMIT))
         self.addCleanup(testbed.down)
         testbed.up(3)
         testbed.make_cluster()
