@@ -61,7 +61,9 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
     pb_storage_alloc_request_set_format(&request, is_image ? "raw" : "subvol");
     request.size_bytes = create_op->is_restore && !is_image ? atl_volid_filling_quota(bytes) : bytes;
     pb_storage_alloc_request_set_root_id(&request, create_op->root_id);
-    if (strcmp(field, "rootfs") == 0)
+    /* The copy of a kept image would ignore the bandwidth limit. */
+    if (strcmp(field, "rootfs") == 0 && create_op->template_key != NULL &&
+        !(is_image && compute_ct_bandwidth_limit(worker->spec->create->bwlimit) > 0))
         request.template_key = create_op->template_key;
     if (is_image)
         pb_storage_alloc_request_set_filesystem(&request, "ext4");

@@ -129,9 +129,10 @@ enum atl_code compute_guest_alloc_volume(struct compute_guest_task *guest,
     ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_Alloc, &sent.base, &output, err));
     const Atoll__Storage__V1__AllocatedVolume *volume = (const void *)output;
     enum atl_code code = ATL_OK;
+    const char *action = volume->is_filled ? "copying the template to" : "preallocating";
     if (volume->job != NULL)
         code = wait_for_job(guest, volume->job,
-                            atl_arena_format(guest->arena, "preallocating '%s'", volume->volid), true, err);
+                            atl_arena_format(guest->arena, "%s '%s'", action, volume->volid), true, err);
     *ret_volume = volume;
     return code;
 }

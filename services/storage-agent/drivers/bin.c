@@ -1,6 +1,7 @@
 /* Removes entries of the bin; see bin.h. */
 #include "drivers/bin.h"
 
+#include "drivers/dir_templates.h"
 #include "drivers/kept.h"
 #include "io/log.h"
 #include "io/wait.h"
@@ -136,6 +137,8 @@ static uint64_t free_for(const struct storage_definition *storage, uint64_t byte
 void storage_bin_make_room(const struct storage_definition *storage, uint64_t bytes,
                            struct storage_usage *usage)
 {
+    if (bytes > usage->avail_bytes)
+        usage->avail_bytes += dir_drop_templates(storage);
     if (bytes > usage->avail_bytes)
         usage->avail_bytes += free_for(storage, bytes, usage->avail_bytes);
 }

@@ -11,8 +11,8 @@
 #include "pure/bin.h"
 #include "worker/worker.h"
 
-/* Removes entries until usage->avail_bytes reaches `bytes`, and updates it. Does nothing if the bin is too
- * small. */
+/* Removes unpacked templates, and then entries, until usage->avail_bytes reaches `bytes`. Updates it. Removes
+ * no entry if the bin is too small. */
 void storage_bin_make_room(const struct storage_definition *storage, uint64_t bytes,
                            struct storage_usage *usage);
 /* Like storage_worker_call(), but removes entries while the storage is too full. bytes: the needed space, or

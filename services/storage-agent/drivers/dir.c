@@ -13,6 +13,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "drivers/dir_templates.h"
 #include "drivers/mounted.h"
 #include "drivers/replica.h"
 #include "pure/text.h"
@@ -151,6 +152,7 @@ enum atl_code dir_read_space(const struct storage_definition *storage, struct st
     ATL_CLOSE_AT_EXIT int root = -1;
     struct statvfs vfs;
     ATL_TRY(dir_open_root(storage, &root, err));
+    dir_prune_templates(storage);
     if (fstatvfs(root, &vfs) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the disk usage of '%s': %s", storage->path,
                         strerror(errno));

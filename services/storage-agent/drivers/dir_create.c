@@ -19,7 +19,7 @@
 
 #define PLACEHOLDER_HEAD "Atoll is writing this volume in "
 
-enum { VOLUME_MODE = 0640, NAME_TRIES = 100, PLACEHOLDER_MAX = 256 };
+enum { NAME_TRIES = 100, PLACEHOLDER_MAX = 256 };
 static const atl_ns tool_timeout = 50 * ATL_SECOND;
 
 bool dir_temporary_ours(const char *name)
@@ -86,7 +86,7 @@ bool dir_is_placeholder(int folder, const char *name, const struct stat *st)
 static int create_placeholder_file(const struct reserve_op *reserve_op, const char *file)
 {
     ATL_CLOSE_AT_EXIT int fd = files_openat(
-        reserve_op->folder, file, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, VOLUME_MODE);
+        reserve_op->folder, file, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, DIR_VOLUME_MODE);
     if (fd < 0)
         return -1;
     if (dprintf(fd, PLACEHOLDER_HEAD "%s", reserve_op->temporary) > 0)
@@ -155,7 +155,7 @@ static int create_temporary(int folder, const struct storage_slot *slot)
 {
     if (slot->volume.format != STORAGE_SUBVOL)
         return files_openat(folder, slot->temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC,
-                            VOLUME_MODE);
+                            DIR_VOLUME_MODE);
     if (files_mkdirat(folder, slot->temporary, 0755) < 0)
         return -1;
     return files_openat(folder, slot->temporary, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
@@ -273,7 +273,7 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     if (slot->volume.format == STORAGE_SUBVOL)
         return commit_folder(folder, slot, err);
     /* ISO images and templates are world-readable; guest disks are not. */
-    mode_t mode = slot->volume.content == STORAGE_IMAGES ? VOLUME_MODE : 0644;
+    mode_t mode = slot->volume.content == STORAGE_IMAGES ? DIR_VOLUME_MODE : 0644;
     bool keeps_mode = slot->volume.content == STORAGE_SNIPPETS; /* it may be a hook script */
     if ((!keeps_mode && files_fchmod(slot->fd, mode) < 0) || fsync(slot->fd) < 0)
         return files_fail(err, "cannot write", slot->volume.name);

@@ -98,6 +98,14 @@ size_t storage_copies_moving(const struct storage_copies *copies)
     return count;
 }
 
+bool storage_copies_are_busy(const struct storage_copies *copies)
+{
+    size_t count = 0;
+    for (const struct storage_copy *copy = copies->first; copy != NULL; copy = copy->next)
+        count += copy->state == STORAGE_COPY_RUNNING;
+    return count >= RUNNING_MAX / 4;
+}
+
 /* --- polling --- */
 
 static void answer_wait(struct storage_copy *copy, struct atl_request *request)

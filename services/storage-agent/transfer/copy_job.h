@@ -69,6 +69,8 @@ void storage_copies_stop_streams(struct storage_copies *copies, const struct sto
                                  const char *snapshot);
 /* Counts the running transfers to and from other nodes. */
 size_t storage_copies_moving(const struct storage_copies *copies);
+/* True if a job that is not needed should leave its place to others. */
+bool storage_copies_are_busy(const struct storage_copies *copies);
 
 /*
  * Checks the image at copy->source and sets size_bytes. Blocks. name is used in errors.

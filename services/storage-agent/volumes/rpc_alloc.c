@@ -4,6 +4,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "drivers/device.h"
+#include "drivers/dir_templates.h"
 #include "transfer/copy_job.h"
 #include "volumes/scratch.h"
 #include "worker/worker.h"
@@ -81,7 +82,9 @@ static void publish_volume(struct storage_job *job)
     const Atoll__Storage__V1__PublishRequest *request = (const void *)job->input;
     struct storage_worker_call call = {
         .verb = ATL_VERB_PUBLISH, .volume = job->volume.file, .template_key = request->template_key};
-    job->code = storage_worker_call(job->storage, &call, &job->err);
+    job->code = storage_manages(job->storage, &job->volume)
+                    ? storage_worker_call(job->storage, &call, &job->err)
+                    : dir_publish_template(job->storage, &job->volume, request->template_key, &job->err);
     job->output = &pb_storage_release_reply_new(&job->arena)->base;
 }
 
@@ -104,6 +107,16 @@ static void fill_volume(struct storage_copy *copy)
         copy->driver->discard(copy->storage, &copy->slot);
 }
 
+static void copy_kept_image(struct storage_copy *copy)
+{
+    struct storage_folder_copy control = {.cancel = &copy->cancel,
+                                          .progress = &copy->progress,
+                                          .total_bytes = storage_folder_copy_measure(copy->source)};
+    const enum atl_code code = storage_folder_copy_data(&control, copy->source, copy->slot.fd, &copy->err);
+    if (code != ATL_OK || copy->driver->commit(copy->storage, &copy->slot, &copy->err) != ATL_OK)
+        copy->driver->discard(copy->storage, &copy->slot);
+}
+
 static void reserve_volume(struct storage_job *job)
 {
     const struct alloc_op *op = job->extra;
@@ -119,16 +132,19 @@ static void on_reserved(struct storage_job *job)
     if (job->code == ATL_OK) {
         if (copy->slot.device_bytes != 0)
             copy->size_bytes = copy->slot.device_bytes;
-        pb_storage_allocated_volume_copy_job(describe(job, &copy->slot.volume, copy->size_bytes), &job->arena,
-                                             copy->id);
-        job->code = storage_copy_start(copy, job->agent->clone_pool, fill_volume, &job->err);
+        Atoll__Storage__V1__AllocatedVolume *reply = describe(job, &copy->slot.volume, copy->size_bytes);
+        pb_storage_allocated_volume_copy_job(reply, &job->arena, copy->id);
+        pb_storage_allocated_volume_set_is_filled(reply, copy->source >= 0);
+        job->code = storage_copy_start(copy, job->agent->clone_pool,
+                                       reply->is_filled ? copy_kept_image : fill_volume, &job->err);
     }
     if (job->code != ATL_OK)
         storage_copy_abandon(copy);
     storage_job_end(job);
 }
 
-static void start_job(struct storage_job *job, struct alloc_op *op)
+static void start_job(struct storage_job *job, struct alloc_op *op, void (*reserve)(struct storage_job *job),
+                      void (*finish)(struct storage_job *job))
 {
     op->copy = storage_copy_new(job->agent, job->storage->id, &job->err);
     if (op->copy == NULL) {
@@ -142,8 +158,53 @@ static void start_job(struct storage_job *job, struct alloc_op *op)
     op->copy->op = fs;
     op->copy->size_bytes = op->plan.size_bytes;
     op->copy->import_vmid = op->plan.volume.vmid;
-    job->finish = on_reserved;
-    storage_job_submit(job, reserve_volume);
+    job->finish = finish;
+    storage_job_submit(job, reserve);
+}
+
+/* --- an image from an unpacked template --- */
+
+static void allocate_with_staging(struct storage_job *job)
+{
+    const struct alloc_op *op = job->extra;
+    struct storage_volume volume;
+    bool existed = false;
+    job->code = job->driver->alloc(job->storage, &op->plan, NULL, &volume, &job->err);
+    if (job->code != ATL_OK)
+        return;
+    job->code = dir_stage_template(job->storage, &volume, op->plan.size_bytes, &op->fs, &job->err);
+    if (job->code != ATL_OK) {
+        (void)job->driver->remove(job->storage, &volume, &existed, NULL);
+        return;
+    }
+    pb_storage_allocated_volume_copy_staging_path(describe(job, &volume, op->plan.size_bytes), &job->arena,
+                                                  dir_staging_path(job->storage, &volume, &job->arena));
+}
+
+static void reserve_for_template(struct storage_job *job)
+{
+    const Atoll__Storage__V1__AllocRequest *request = (const void *)job->input;
+    const struct alloc_op *op = job->extra;
+    struct storage_copy *copy = op->copy;
+    job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code != ATL_OK)
+        return;
+    copy->source = dir_open_template(job->storage, request->template_key, op->plan.size_bytes);
+    if (copy->source < 0)
+        allocate_with_staging(job);
+    else
+        job->code = copy->driver->reserve(copy->storage, &op->plan, &copy->slot, &job->err);
+}
+
+static void on_reserved_for_template(struct storage_job *job)
+{
+    struct storage_copy *copy = ((struct alloc_op *)job->extra)->copy;
+    if (copy->source >= 0) {
+        on_reserved(job);
+        return;
+    }
+    storage_copy_abandon(copy);
+    storage_job_end(job);
 }
 
 /* A preallocation takes long, and so does a device that must be zeroed or formatted. */
@@ -188,8 +249,11 @@ void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
     else if (params->template_key != NULL && op->plan.volume.format == STORAGE_SUBVOL &&
              storage_access_of(job->storage) == STORAGE_SUBVOLUMES)
         storage_job_submit(job, allocate_for_template);
+    else if (params->template_key != NULL && params->filesystem != NULL && params->takes_job &&
+             dir_keeps_templates(job->storage) && !storage_copies_are_busy(agent->copies))
+        start_job(job, op, reserve_for_template, on_reserved_for_template);
     else if (params->takes_job && !params->keep && takes_long(job->storage, op))
-        start_job(job, op);
+        start_job(job, op, reserve_volume, on_reserved);
     else
         storage_job_submit(job, allocate_volume);
 }
