@@ -8,6 +8,7 @@
 
 #define UPDATES_PERIOD (30 * ATL_MINUTE)
 #define FIRST_RECOUNT  (15 * ATL_SECOND)
+#define COUNT_TIMEOUT  (65 * ATL_SECOND) /* a node gives APT a minute */
 
 static void count_node(struct site_link *link, json_object *row)
 {
@@ -15,7 +16,8 @@ static void count_node(struct site_link *link, json_object *row)
     ATL_JSON_AT_EXIT json_object *packages = NULL;
     struct atl_error error = {0};
     const char *node = atl_url_escape(atl_json_text(row, "node"), &arena);
-    if (site_link_get(link, atl_arena_format(&arena, "/nodes/%s/apt/update", node), &packages, &error) !=
+    const struct site_target target = {.path = atl_arena_format(&arena, "/nodes/%s/apt/update", node)};
+    if (site_answer_data(site_link_send(link, NULL, target, COUNT_TIMEOUT, &arena), &packages, &error) !=
         ATL_OK) {
         (void)json_object_object_add(row, "error", json_object_new_string(error.text));
         return;
