@@ -242,5 +242,6 @@ class System(FormCase):
 
 
 if __name__ == "__main__":
+    debian.unpack(13, "acme.sh")  # while the script still has the network
     isolate("--net")
     unittest.main(verbosity=2, warnings="ignore", defaultTest="System")
