@@ -36,6 +36,11 @@ class PeerLab(Lab):
     MEMORY_MIB = 4096
     SPARE_DISKS = 2
 
+    def prepare(self) -> None:
+        super().prepare()
+        for path in (TEMPLATES["debian"], *(Path(__file__).with_name(name) for name in ("measure.py", "lxd.py", "everyday.py"))):
+            shutil.copy(path, self.share)
+
 
 def mount_new(folder: str, clean_up: contextlib.ExitStack, *mkfs: str) -> None:
     """The file system lies in a file, so that the options and the other writers of the machine's own do not count."""
@@ -88,9 +93,9 @@ def measure_in_lab(templates: list[str], clean_up: contextlib.ExitStack) -> int:
     clean_up.callback(lab.down)
     lab.up(1, slow_clocks=True)
     machine, shared = lab.machine(1), {name: f"/share/{os.path.basename(TEMPLATES[name])}" for name in templates}
-    for path in (*TEMPLATES.values(), *(Path(__file__).with_name(name) for name in ("measure.py", "lxd.py", "everyday.py"))):
-        shutil.copy(path, lab.share)
-    machine.run(f"{THIN_POOLS}; cp {' '.join(shared.values())} /var/lib/vz/template/cache", timeout=600)
+    machine.run(THIN_POOLS, timeout=600)
+    for path in shared.values():
+        machine.run(f"atoll storage upload local --content vztmpl --filename {path}", timeout=600)
     words = " ".join(f"{name}={path}" for name, path in shared.items())
     code, output, _ = machine.agent.run(f"python3 /share/everyday.py l1 {words} 2>&1", text_in=lab.state["tokens"]["l1"],
                                         timeout=3300)
