@@ -5,9 +5,10 @@
 
 #include "backup/format/index.h"
 #include "backup/format/lanes.h"
+#include "io/thread.h"
 
 /* These keep the processor busy while the target pauses. No load begins while WAITING_MAX chunks wait. */
-enum { DEFAULT_STORES = 16, WAITING_MAX = ATL_PBS_LANES + ATL_PBS_LANES / 2 };
+enum { STORES_MAX = 16, WAITING_MAX = ATL_PBS_LANES + ATL_PBS_LANES / 2 };
 
 struct slot {
     struct slot *next;
@@ -159,6 +160,13 @@ static void free_slots(struct queue *queue)
     }
 }
 
+/* Each of these threads has buffers of its own, which few cores cannot keep busy. */
+static size_t count_default_stores(void)
+{
+    const size_t cores = atl_core_count();
+    return cores > 0 && 2 * cores + 4 < STORES_MAX ? 2 * cores + 4 : STORES_MAX;
+}
+
 enum atl_code atl_pbs_pipeline_run(const struct atl_pbs_pipeline *pipeline, struct atl_pbs_transfer *transfer,
                                    struct atl_error *err)
 {
@@ -167,7 +175,7 @@ enum atl_code atl_pbs_pipeline_run(const struct atl_pbs_pipeline *pipeline, stru
                       .groups = pipeline->groups && atl_pbs_has_lanes(),
                       .loading_max =
                           pipeline->threads > 0 ? pipeline->threads : atl_pbs_count_default_threads(),
-                      .storing_max = pipeline->threads > 0 ? pipeline->threads : DEFAULT_STORES};
+                      .storing_max = pipeline->threads > 0 ? pipeline->threads : count_default_stores()};
     const size_t threads = run.loading_max + (run.groups ? run.storing_max : 0);
     atl_pbs_transfer_start(transfer, threads, pipeline->count, run_thread, &run);
     enum atl_code code = atl_pbs_transfer_join(transfer, err);
