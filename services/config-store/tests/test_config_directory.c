@@ -22,8 +22,6 @@ static int set_up(void **state)
     (void)snprintf(address, sizeof address, "127.78.%d.%d", (int)getpid() / 250 % 250,
                    1 + (int)getpid() % 250);
     config_fixture_init(&f);
-    ATL_FREE_AT_EXIT char *own = atl_format("%s/run/bus/config-store/config-store", f.dir);
-    assert_int_equal(mkdir(own, 0700), 0); /* config-store follows the directory like any service */
     config_fixture_start(&f);
     return 0;
 }

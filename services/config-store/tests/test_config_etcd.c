@@ -639,11 +639,13 @@ static void a_move_may_be_ended_anywhere_and_begun_again(void **state)
     (void)state;
     struct config_store *store = rig_store(&rig);
     assert_int_equal(rig_put(&rig, store, "old", "0").code, ATL_OK);
-    static char names[150][24];
+    static char names[150][24], texts[150][80];
     struct rig_file files[150];
     for (size_t i = 0; i < 150; i++) {
         (void)snprintf(names[i], sizeof names[i], "nodes/n/lxc/%zu.conf", 200 + i);
-        files[i] = (struct rig_file){names[i], names[i]};
+        /* Each move builds its source again, which would give the guests other identities. */
+        (void)snprintf(texts[i], sizeof texts[i], "#atoll-identity: %zu %032zx\n", 200 + i, 200 + i);
+        files[i] = (struct rig_file){names[i], texts[i]};
     }
     char marker[16] = "0";
     for (unsigned int at = 0; at < 8; at++) {

@@ -141,7 +141,7 @@ static void a_write_is_read_back_and_survives_a_kill(void **state)
 static void a_current_read_reports_no_age(void **state)
 {
     (void)state;
-    static char path[] = "nodes/pve1/lxc/170.conf";
+    static char path[] = "nodes/pve1/notes";
     put_file(path, "x");
     Atoll__Store__V1__GetRequest get = ATOLL__STORE__V1__GET_REQUEST__INIT;
     get.path = path;

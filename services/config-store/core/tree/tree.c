@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/array.h"
+#include "pure/guest_identity.h"
 
 /* --- files
  * -------------------------------------------------------------------------------------------------- */
@@ -299,13 +300,17 @@ static enum atl_code check_compare(const struct config_tree *tree, const struct 
     return atl_fail(err, ATL_E_INVALID, "compare", "unknown kind of compare");
 }
 
-/* Returns the bytes that an operation writes. Every backend rewrites a renamed file. */
+/*
+ * Returns the bytes that an operation writes. Every backend rewrites a renamed file. The identity of a guest
+ * does not count, because the caller does not send it.
+ */
 static size_t op_bytes(const struct config_tree *tree, const struct config_op *op)
 {
-    if (op->kind != CONFIG_RENAME)
-        return op->size;
-    const struct config_file *file = find_file(tree, op->path);
-    return file != NULL ? file->size : 0;
+    const struct config_file *renamed = op->kind == CONFIG_RENAME ? find_file(tree, op->path) : NULL;
+    const size_t size = renamed != NULL ? renamed->size : op->size;
+    const bool may_have_identity =
+        size > ATL_GUEST_IDENTITY_LINE_MAX && config_guest_path(op->path).type != CONFIG_NO_GUEST;
+    return may_have_identity ? size - ATL_GUEST_IDENTITY_LINE_MAX : size;
 }
 
 static enum atl_code check_limits(const struct config_tree *tree, const struct config_txn *txn,
