@@ -12,6 +12,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "core/ct/effect.h"
+#include "core/ct/setup.h"
 #include "core/guest/ports.h"
 #include "core/guest/restore.h"
 #include "ct/ct.h"
@@ -212,9 +213,10 @@ static void prepare_start(struct compute_ct_start_op *start_op)
         start_op->spec.seccomp.len = strlen(plan.seccomp);
         start_op->spec.seccomp.data = atl_arena_copy(arena, plan.seccomp, start_op->spec.seccomp.len);
         compute_ct_start_fill(&module->host, start_op->spec.vmid, arena, start);
-        if (!plan.mounts[0].ro)
-            start->setup = compute_ct_setup_build(
-                config, start_op->spec.vmid, compute_read_optional_file("/etc/resolv.conf", arena), arena);
+        start->setup = compute_ct_setup_build(config, start_op->spec.vmid,
+                                              compute_read_optional_file("/etc/resolv.conf", arena), arena);
+        if (plan.mounts[0].ro || compute_ct_setup_is_empty(start->setup, arena))
+            start->setup = NULL;
         start->map = compute_ct_map_build(config, raw, raw_count, &host_info, arena);
         compute_ct_start_add_plan(&plan, &host_info, start);
         start->ports = compute_ct_ports(config, start_op->spec.vmid, NULL, arena);

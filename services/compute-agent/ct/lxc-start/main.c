@@ -140,12 +140,13 @@ enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, 
     ATL_CLOSE_AT_EXIT int dhcp_fd = -1;
     for (size_t i = 0; i < spec->n_cgroup; i++)
         compute_ct_cgroup_remove(spec->cgroup[i]);
+    const pid_t warmer = compute_ct_warm_cgroups();
     enum atl_code code = compute_ct_mknod_fork(spec, &mknod_fd, err);
     if (code == ATL_OK)
         code = compute_ct_dhcp_fork(spec, &dhcp_fd, err);
     if (code == ATL_OK)
         code = prepare_root(spec, err);
-    if (code == ATL_OK) /* its program loads while liblxc waits for the cgroups */
+    if (code == ATL_OK) /* its program loads while liblxc sets the container up */
         code = compute_ct_ports_begin(spec, &plugger, err);
     if (code == ATL_OK)
         code = start_with_liblxc(spec, &init, err);
@@ -153,7 +154,8 @@ enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, 
         code = compute_ct_run_file(spec->folder, init, &monitor, err);
     compute_ct_companion_release(mknod_fd, monitor);
     compute_ct_companion_release(dhcp_fd, monitor);
-    compute_ct_ports_end(plugger);
+    compute_ct_end_child(plugger);
+    compute_ct_end_child(warmer);
     return code;
 }
 

@@ -71,7 +71,7 @@ enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_
     return ATL_OK;
 }
 
-void compute_ct_ports_end(pid_t pid)
+void compute_ct_end_child(pid_t pid)
 {
     if (pid > 0 && kill(pid, SIGKILL) == 0)
         (void)waitpid(pid, NULL, 0); /* only reaps it */

@@ -20,6 +20,8 @@ ATL_MUST_CHECK enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__St
  * cannot remove its own cgroup while it exits.
  */
 void compute_ct_cgroup_remove(const char *name);
+/* Shortens liblxc's moves between cgroups. Returns a child for compute_ct_end_child(), or -1. */
+pid_t compute_ct_warm_cgroups(void);
 
 /* Remembers lxc.init.groups for the start; groups.c has the reason. Errors: ATL_E_LIMIT. */
 struct lxc_container;
@@ -69,7 +71,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_pass_devices(const Atoll__Lxc__V1__Start
 /* Starts atoll-lxc-plug, which then works beside liblxc. *ret_pid stays 0 without ports. Errors: ATL_E_IO. */
 ATL_MUST_CHECK enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_t *ret_pid,
                                                     struct atl_error *err);
-void compute_ct_ports_end(pid_t pid);
+void compute_ct_end_child(pid_t pid);
 /* Copies the warnings of sdn-agent into the task's log. */
 void compute_ct_ports_log(struct atl_task *task, const Atoll__Lxc__V1__StartSpec *spec);
 /* Becomes the hook atoll-lxc-await. Returns only after a failure. */
