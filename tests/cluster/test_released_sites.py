@@ -3,6 +3,7 @@
 
 The cluster has the nodes n1, n3 and n4. The site is n2, and its container 200 is the member of the plan."""
 import os
+import re
 import unittest
 from typing import Any
 
@@ -28,10 +29,13 @@ VM_COUNTS = "echo $n | dd of=/dev/vdb bs=512 seek=$n conv=sync,fsync && echo $n 
 CT_COUNTS = "echo $n >>/var/count; sleep 0.5"
 INIT_START = "cut -d ' ' -f 22 /proc/1/stat"
 FILES = "cd /dev/shm/pve; tail -n +1 storage.cfg ha/*.cfg nodes/*/lxc/* nodes/*/qemu-server/*"
+MEMBER_MARK = re.compile(r"^#Keep this line, or fleet .*\n", re.MULTILINE)  # it goes once all nodes are upgraded
 Row = dict[str, Any]
 
 
 class ReleasedSites(unittest.TestCase):
+    maxDiff = None
+
     def setUp(self) -> None:
         self.testbed = testbed = Testbed(f"rels{os.getpid()}", build_released(COMMIT))
         self.addCleanup(testbed.down)
@@ -130,7 +134,7 @@ class ReleasedSites(unittest.TestCase):
         self.await_ha("n4", "n3")
         wait_for_status(self.home, "online")
         desktop, plan = self.connect("ann", node), self.home.get(PLAN)
-        return {"files": without_identity(self.testbed.exec(node, "sh", "-ec", FILES).stdout),
+        return {"files": MEMBER_MARK.sub("", without_identity(self.testbed.exec(node, "sh", "-ec", FILES).stdout)),
                 "starts": [self.vm.run(4, INIT_START + "; cat /proc/sys/kernel/random/boot_id"), self.ct.run(3, INIT_START),
                            self.shop.run(FAR, INIT_START)],
                 "members": [(row["vmid"], row["name"], self.run_in(row, INIT_START)) for row in self.await_members(3)],
@@ -161,7 +165,7 @@ class ReleasedSites(unittest.TestCase):
         self.assert_counted(self.ct.run(3, "cat /var/count"))
         sold = self.assert_counted(self.shop.run(FAR, "cat /var/count"))
 
-        self.home.put(FLEET, count=4)
+        self.home.wait(self.home.post(f"{FLEET}/scale", count=4), LIMIT_S)
         self.assertEqual([row["vmid"] for row in self.await_members(4)][:3], [vmid for vmid, *_ in before["members"]])
         self.assertNotEqual(self.connect("ben", 3)["vmid"], before["desktop"][0])
         self.perform("check")
