@@ -44,7 +44,14 @@ struct atl_storage_type {
     bool has_datasets; /* `pool` names a ZFS dataset; volumes reserve their space unless `sparse` is set */
     bool refuses_used_names; /* a creation fails for every name that the list would show */
     bool reuses_driver;      /* one process of the driver serves many requests */
+    bool keeps_images;       /* it keeps ext4 images with unpacked templates */
+    bool shares_blocks;      /* a raw volume can be a snapshot of another one, without depending on it */
 };
+
+/* A storage keeps this many unpacked templates, for this time. */
+enum { ATL_KEPT_TEMPLATES_MAX = 8, ATL_KEPT_TEMPLATE_LIFE_S = 7 * 24 * 3600 };
+/* Kept images leave a fuller storage, before it warns and before the entries of the bin. */
+enum { ATL_KEPT_IMAGES_USED_PERCENT = 75 };
 
 /* Returns NULL for an unknown name. */
 const struct atl_storage_type *atl_storage_type_find(const char *name);

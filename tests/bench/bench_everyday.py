@@ -38,8 +38,9 @@ class PeerLab(Lab):
 
     def prepare(self) -> None:
         super().prepare()
-        for path in (TEMPLATES["debian"], *(Path(__file__).with_name(name) for name in ("measure.py", "lxd.py", "everyday.py"))):
-            shutil.copy(path, self.share)
+        shutil.copy(TEMPLATES["debian"], self.share)
+        for name in ("measure.py", "lxd.py", "everyday.py"):
+            shutil.copy(Path(__file__).with_name(name), self.share)
 
 
 def mount_new(folder: str, clean_up: contextlib.ExitStack, *mkfs: str) -> None:

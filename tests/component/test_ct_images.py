@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.cases import NodeCase
 from support.cli import atoll_command
-from support.node import NodeEnv
 from support.oci import Files, oci_archive, tar_bytes
 from support.paths import TOP
 from support.rest import ApiError, TaskError
@@ -22,8 +22,7 @@ DEBIAN: Files = {"etc": None, "etc/ssh": None, "etc/os-release": b"ID=debian\n",
 STORAGE_MIB = 512
 
 
-class Images(unittest.TestCase):
-    env: NodeEnv
+class Images(NodeCase):
     images: Path
 
     @classmethod
@@ -32,8 +31,8 @@ class Images(unittest.TestCase):
         place = Path(clean_up.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={STORAGE_MIB}m,mode=755", "none", place], check=True)
         clean_up.callback(subprocess.run, ["umount", "--lazy", place], check=True)
-        cls.env, cls.images = NodeEnv(), place / "plain/images"
-        clean_up.callback(cls.env.stop)
+        super().setUpClass()
+        cls.images = place / "plain/images"
         cls.env.rest.post("/storage", storage="plain", type="dir", path=place / "plain", content="rootdir,vztmpl,backup")
         cls.env.rest.put("/cluster/options", bin=0)
 
@@ -48,16 +47,12 @@ class Images(unittest.TestCase):
         path.write_bytes(content)
         self.env.rest.wait(self.env.rest.upload(self.env.name, "plain", "vztmpl", str(path), lambda *_: None))
 
-    def task(self, path: str, **params: Any) -> str:
-        upid = self.env.rest.post(self.env.path(path), **params)
-        self.env.rest.wait(upid)
-        return "\n".join(self.env.rest.log_of(self.env.path("tasks", upid)))
-
     def create(self, vmid: int, **more: Any) -> str:
         return self.task("lxc", **{"vmid": vmid, "ostemplate": "plain:vztmpl/system.tar", "rootfs": "plain:0.125", **more})
 
     def run_in(self, vmid: int, script: str) -> str:
-        return str(self.env.run(*atoll_command(self.env.node.run_dir, "ct", "exec", str(vmid)), "--", "sh", "-c", script).stdout)
+        inside = atoll_command(self.env.node.run_dir, "ct", "exec", str(vmid))
+        return str(self.env.run(*inside, "--", "sh", "-c", script).stdout)
 
     def root(self, vmid: int) -> Path:
         return self.images / f"{vmid}/vm-{vmid}-disk-0.raw"

@@ -92,6 +92,23 @@ class Types(unittest.TestCase):
         self.add("thin", type="lvmthin", vgname="data", thinpool="pool")
         self.check_vm("thin", True)
         self.check_ct("thin", True)
+        self.check_kept_template()
+
+    def check_kept_template(self) -> None:
+        """Container 102 has unpacked the template, and has written /file."""
+        create = f"pct create 103 local:vztmpl/{os.path.basename(guests.TEMPLATE)} --unprivileged 1 --rootfs thin:"
+        self.assertIn("reusing", shell(f"{create}0.5 --start 1 2>&1"))
+        self.assertNotIn("file", shell("atoll ct exec 103 -- ls /").split())
+        shell("lvremove --yes data/$(lvs --noheadings -o lv_name data | grep -o 'atoll-template_.*')")
+        shell("atoll ct exec 103 -- /bin/sh -c 'cat /bin/busybox >/copy; sync'")
+        do("post", "lxc/103/snapshot", snapname="one")
+        shell("atoll ct exec 103 -- touch /later; pct stop 103; pct clone 103 104; pct clone 103 105 --snapname one")
+        do("delete", "lxc/103", **{"for-good": 1})
+        for vmid, names in ((104, {"copy", "later"}), (105, {"copy"})):
+            self.assertEqual(set(shell(f"pct start {vmid}; pct exec {vmid} -- ls /").split()) & {"copy", "later"}, names)
+        shell("echo ct-create-staged >/var/lib/atoll/compute-agent/crash-at")
+        shell(f"! {create}0.25")
+        shell("for i in $(seq 60); do lvs data | grep -q 'vm-103\\|atoll-template' || exit 0; sleep 1; done; lvs data; exit 1")
 
     def test_lvm(self) -> None:
         self.assertEqual([row["vg"] for row in do("get", "scan/lvm")], ["data"])

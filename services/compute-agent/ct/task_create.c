@@ -38,6 +38,7 @@ struct create_op {
     Atoll__Lxc__V1__Mount root; /* the root volume */
     char *template_key;         /* see AllocRequest; NULL: the storage must not keep the template's files */
     const Atoll__Storage__V1__AllocatedVolume *allocated_root;
+    uint64_t root_bytes; /* as requested; the storage may round it up */
 };
 
 /* The allocation reports a storage that cannot be used. */
@@ -114,6 +115,7 @@ static enum atl_code create_volume(struct create_op *create_op, const char *fiel
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         ATL_TRY(compute_guest_prepare_volume(&worker->guest, created->volid, NULL, &info, err));
         create_op->allocated_root = created;
+        create_op->root_bytes = bytes;
         create_op->root.source = info->path;
         pb_lxc_mount_set_root_id(&create_op->root, create_op->root_id);
         create_op->root.image = strcmp(created->format, "subvol") != 0;
@@ -202,14 +204,18 @@ static enum atl_code apply_report(struct create_op *create_op, const struct atl_
     return compute_ct_image_apply(&worker->doc, image, err);
 }
 
-/* The key changes with the template's file and with the ids that its files get. */
+/*
+ * The key changes with the template's file and with the ids that its files get. A file outside the storages
+ * has none, so the acceptance test leaves nothing behind.
+ */
 static char *make_template_key(const struct create_op *create_op)
 {
     struct compute_ct_task *worker = create_op->worker;
     const char *path = create_op->template_path ?: worker->spec->template_path;
     const Atoll__Lxc__V1__IdMap map = create_op->map != NULL ? *create_op->map : pb_lxc_id_map();
     struct stat st;
-    if (path == NULL || create_op->config->rootfs->idmap != NULL || stat(path, &st) != 0)
+    if (path == NULL || worker->spec->create->ostemplate[0] == '/' ||
+        create_op->config->rootfs->idmap != NULL || stat(path, &st) != 0)
         return NULL;
     const char *text = atl_arena_format(
         &worker->arena, "%ju %jd %jd.%ld %jd.%ld %" PRIu32 " %" PRIu32 " %s", (uintmax_t)st.st_ino,
@@ -236,6 +242,7 @@ static enum atl_code unpack_staged(struct create_op *create_op, Atoll__Lxc__V1__
     ATL_TRY(worker->driver->unpack(&worker->host, worker->vmid, &spec, report, err));
     compute_crash_at_step(worker->task, "ct-create-staged");
     request.volid = create_op->allocated_root->volid;
+    pb_storage_publish_request_set_size_bytes(&request, create_op->root_bytes);
     request.template_key = report->length == 0 ? create_op->template_key : NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Publish, .input = &request.base, .to_the_end = true};

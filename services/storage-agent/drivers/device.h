@@ -40,12 +40,16 @@ ATL_MUST_CHECK enum atl_code device_begin_move(const struct storage_definition *
 void device_end_move(const struct storage_definition *storage, const struct storage_volume *volume,
                      int claim);
 
-/* device_create.c, for btrfs. Like device_alloc() for a folder. `call` has the template's key and an arena,
+/* device_create.c, for btrfs and LVM-thin. Like device_alloc(). `call` has the template's key and an arena,
  * and gets the reply. */
 ATL_MUST_CHECK enum atl_code device_alloc_for_template(const struct storage_definition *storage,
                                                        struct storage_plan *plan,
                                                        struct storage_worker_call *call,
                                                        struct atl_error *err);
+/* Makes the file system of the staging device that such a reply names, and returns its size. */
+ATL_MUST_CHECK enum atl_code device_format_staging(const struct storage_definition *storage, const char *path,
+                                                   const struct storage_fs_options *fs, uint64_t *ret_size,
+                                                   struct atl_error *err);
 /* For btrfs, whose clones need no base. Completes a streamed slot with a clone. snapshot may be NULL. */
 ATL_MUST_CHECK enum atl_code device_commit_clone(const struct storage_definition *storage,
                                                  struct storage_slot *slot,

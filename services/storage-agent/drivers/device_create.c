@@ -414,8 +414,24 @@ enum atl_code device_alloc_for_template(const struct storage_definition *storage
 {
     call->verb = ATL_VERB_CREATE;
     call->size_bytes = plan->size_bytes;
-    call->folder = true;
+    call->folder = plan->volume.format == STORAGE_SUBVOL;
     return make_whole(storage, plan, make_for_template, call, err);
+}
+
+enum atl_code device_format_staging(const struct storage_definition *storage, const char *path,
+                                    const struct storage_fs_options *fs, uint64_t *ret_size,
+                                    struct atl_error *err)
+{
+    struct storage_usage usage = {0};
+    ATL_TRY(storage_health_read(storage, STORAGE_LAST, &usage, err));
+    ATL_CLOSE_AT_EXIT int fd = files_open(path, O_RDWR | O_CLOEXEC);
+    const off_t end = fd >= 0 ? lseek(fd, 0, SEEK_END) : -1;
+    if (end < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
+    *ret_size = (uint64_t)end;
+    if (!usage.is_zeroed)
+        ATL_TRY(storage_write_zeros(fd, 0, *ret_size < HEAD_BYTES ? *ret_size : HEAD_BYTES, NULL, err));
+    return storage_make_file_system(fd, fs, usage.is_zeroed, NULL, err);
 }
 
 enum atl_code device_commit_clone(const struct storage_definition *storage, struct storage_slot *slot,

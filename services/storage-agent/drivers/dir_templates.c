@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -19,8 +18,7 @@
 /* The removal of a volume takes each FILE@NAME with it. No snapshot's name begins with a dot. */
 #define STAGING "@.template"
 
-enum { TEMPLATES_MAX = 8, TEMPLATE_LIFE_S = 7 * 24 * 3600, TEMPLATE_GIB_MAX = 2 };
-enum { USED_PERCENT_MAX = 75 }; /* they leave before the entries of the bin */
+enum { TEMPLATE_GIB_MAX = 2 };
 /* As the kernel's documentation of ext4 has them. */
 enum { INCOMPATIBLE_FEATURES_AT = 0x460, NEEDS_RECOVERY = 0x4 };
 
@@ -29,9 +27,15 @@ struct kept_image {
     struct stat st;
 };
 
+static bool may_have_images(const struct storage_definition *storage)
+{
+    return storage->type != NULL && storage->type->keeps_images &&
+           storage->type->kind == ATL_STORAGE_FOLDER && (storage->contents & 1U << STORAGE_ROOTDIR) != 0;
+}
+
 bool dir_keeps_templates(const struct storage_definition *storage)
 {
-    return strcmp(storage->type->name, "dir") == 0 && !storage->shared &&
+    return may_have_images(storage) && !storage->shared &&
            storage->preallocation <= STORAGE_PREALLOCATE_METADATA;
 }
 
@@ -41,8 +45,7 @@ static int open_templates(const struct storage_definition *storage, bool creates
     ATL_CLOSE_AT_EXIT int root = -1;
     ATL_CLOSE_AT_EXIT int images = -1;
     struct stat st;
-    if (strcmp(storage->type->name, "dir") != 0 || (storage->contents & 1U << STORAGE_ROOTDIR) == 0 ||
-        dir_open_root(storage, &root, NULL) != ATL_OK ||
+    if (!may_have_images(storage) || dir_open_root(storage, &root, NULL) != ATL_OK ||
         dir_open_folder(root, storage->dirs[STORAGE_IMAGES], false, &images, NULL) != ATL_OK)
         return -1;
     if (creates)
@@ -63,7 +66,7 @@ static bool has_room(int templates, uint64_t bytes)
     if (fstatvfs(templates, &fs) != 0)
         return false;
     const uint64_t used = (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize;
-    return used + bytes <= (used + (uint64_t)fs.f_bavail * fs.f_frsize) / 100 * USED_PERCENT_MAX;
+    return used + bytes <= (used + (uint64_t)fs.f_bavail * fs.f_frsize) / 100 * ATL_KEPT_IMAGES_USED_PERCENT;
 }
 
 static int compare_newest_first(const void *one, const void *other)
@@ -79,7 +82,7 @@ static int compare_newest_first(const void *one, const void *other)
 static uint64_t keep_newest(int templates, size_t kept)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct kept_image images[4 * TEMPLATES_MAX];
+    struct kept_image images[4 * ATL_KEPT_TEMPLATES_MAX];
     size_t count = 0;
     uint64_t freed_bytes = 0;
     DIR *stream = files_stream(templates);
@@ -92,7 +95,8 @@ static uint64_t keep_newest(int templates, size_t kept)
 
     qsort(images, count, sizeof images[0], compare_newest_first);
     for (size_t i = 0; i < count; i++) {
-        const bool is_old = llabs(atl_clock_wall_seconds() - images[i].st.st_mtime) >= TEMPLATE_LIFE_S;
+        const bool is_old =
+            llabs(atl_clock_wall_seconds() - images[i].st.st_mtime) >= ATL_KEPT_TEMPLATE_LIFE_S;
         if ((i >= kept || is_old) && unlinkat(templates, images[i].name, 0) == 0)
             freed_bytes += used_bytes(&images[i].st);
     }
@@ -103,7 +107,7 @@ void dir_prune_templates(const struct storage_definition *storage)
 {
     ATL_CLOSE_AT_EXIT int templates = open_templates(storage, false);
     if (templates >= 0)
-        (void)keep_newest(templates, has_room(templates, 0) ? TEMPLATES_MAX : 0);
+        (void)keep_newest(templates, has_room(templates, 0) ? ATL_KEPT_TEMPLATES_MAX : 0);
 }
 
 uint64_t dir_drop_templates(const struct storage_definition *storage)
@@ -182,7 +186,7 @@ static void keep_image(const struct storage_definition *storage, int staged, con
         fsync(copy) == 0 &&
         linkat(AT_FDCWD, atl_arena_format(&arena, "/proc/self/fd/%d", copy), templates, name,
                AT_SYMLINK_FOLLOW) == 0)
-        (void)keep_newest(templates, TEMPLATES_MAX);
+        (void)keep_newest(templates, ATL_KEPT_TEMPLATES_MAX);
 }
 
 enum atl_code dir_publish_template(const struct storage_definition *storage,

@@ -9,6 +9,8 @@
 #include "volumes/scratch.h"
 #include "worker/worker.h"
 
+enum { THIN_TEMPLATE_GIB_MAX = 256 };
+
 struct alloc_op {
     struct storage_plan plan;
     struct storage_fs_options fs;
@@ -72,7 +74,17 @@ static void allocate_for_template(struct storage_job *job)
         job->code = device_alloc_for_template(job->storage, &op->plan, &call, &job->err);
     if (job->code != ATL_OK)
         return;
-    Atoll__Storage__V1__AllocatedVolume *reply = describe(job, &op->plan.volume, op->plan.size_bytes);
+    uint64_t size_bytes =
+        call.reply->n_volumes > 0 ? call.reply->volumes[0]->size_bytes : op->plan.size_bytes;
+    bool existed = false;
+    if (op->fs.filesystem != NULL && !call.reply->is_filled)
+        job->code =
+            device_format_staging(job->storage, call.reply->path ?: "", &op->fs, &size_bytes, &job->err);
+    if (job->code != ATL_OK) {
+        (void)job->driver->remove(job->storage, &op->plan.volume, &existed, NULL);
+        return;
+    }
+    Atoll__Storage__V1__AllocatedVolume *reply = describe(job, &op->plan.volume, size_bytes);
     pb_storage_allocated_volume_set_is_filled(reply, call.reply->is_filled);
     reply->staging_path = call.reply->path;
 }
@@ -80,8 +92,10 @@ static void allocate_for_template(struct storage_job *job)
 static void publish_volume(struct storage_job *job)
 {
     const Atoll__Storage__V1__PublishRequest *request = (const void *)job->input;
-    struct storage_worker_call call = {
-        .verb = ATL_VERB_PUBLISH, .volume = job->volume.file, .template_key = request->template_key};
+    struct storage_worker_call call = {.verb = ATL_VERB_PUBLISH,
+                                       .volume = job->volume.file,
+                                       .template_key = request->template_key,
+                                       .size_bytes = storage_size_round(request->size_bytes)};
     job->code = storage_manages(job->storage, &job->volume)
                     ? storage_worker_call(job->storage, &call, &job->err)
                     : dir_publish_template(job->storage, &job->volume, request->template_key, &job->err);
@@ -217,6 +231,15 @@ static bool takes_long(const struct storage_definition *storage, const struct al
            !(op->plan.may_be_dirty || (storage_health_peek(storage, &usage) && usage.is_zeroed));
 }
 
+/* mkfs has a time limit here, which a huge thin volume could exceed. */
+static bool worker_keeps_templates(const struct storage_definition *storage, const struct alloc_op *op)
+{
+    if (op->plan.volume.format == STORAGE_SUBVOL)
+        return storage_access_of(storage) == STORAGE_SUBVOLUMES;
+    return storage->type->keeps_images && storage_access_of(storage) == STORAGE_DEVICES &&
+           op->fs.filesystem != NULL && op->plan.size_bytes <= (uint64_t)THIN_TEMPLATE_GIB_MAX << 30;
+}
+
 void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
                        const Atoll__Storage__V1__AllocRequest *params)
 {
@@ -246,8 +269,7 @@ void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
                              "only raw volumes can be formatted with a file system");
     if (job->code != ATL_OK)
         storage_job_fail(job);
-    else if (params->template_key != NULL && op->plan.volume.format == STORAGE_SUBVOL &&
-             storage_access_of(job->storage) == STORAGE_SUBVOLUMES)
+    else if (params->template_key != NULL && worker_keeps_templates(job->storage, op))
         storage_job_submit(job, allocate_for_template);
     else if (params->template_key != NULL && params->filesystem != NULL && params->takes_job &&
              dir_keeps_templates(job->storage) && !storage_copies_are_busy(agent->copies))

@@ -234,6 +234,19 @@ static enum atl_code choose_kind(struct storage_copy *copy, bool *ret_changes, s
     return ATL_OK;
 }
 
+/* On btrfs and LVM-thin, a container's volume can be a snapshot that does not depend on its source. */
+static bool can_share_blocks(const struct storage_copy *copy, const struct storage_plan *plan,
+                             const struct storage_info *source)
+{
+    const struct clone_op *op = copy->op;
+    if (strcmp(op->storage->id, copy->storage->id) != 0 || op->volume.format != plan->volume.format)
+        return false;
+    if (copy->storage->type->shares_blocks)
+        return op->options.purpose == STORAGE_FOR_ROOTDIR;
+    return storage_access_of(copy->storage) == STORAGE_SUBVOLUMES && op->volume.format == STORAGE_SUBVOL &&
+           (op->snapshot != NULL || !source->holds_subvolumes);
+}
+
 static void prepare_clone(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
@@ -260,10 +273,7 @@ static void prepare_clone(struct storage_job *job)
         (plan.volume.format == STORAGE_SUBVOL) != (op->volume.format == STORAGE_SUBVOL))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, "format", "cannot convert between a folder and an image");
-    op->is_native = plan.is_streamed = plan.has_no_draft =
-        access == STORAGE_SUBVOLUMES && strcmp(op->storage->id, copy->storage->id) == 0 &&
-        op->volume.format == STORAGE_SUBVOL && plan.volume.format == STORAGE_SUBVOL &&
-        (op->snapshot != NULL || !info.holds_subvolumes);
+    op->is_native = plan.is_streamed = plan.has_no_draft = can_share_blocks(copy, &plan, &info);
     if (job->code == ATL_OK)
         job->code = copy->driver->reserve(copy->storage, &plan, &copy->slot, &job->err);
 }

@@ -7,6 +7,7 @@
 #include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 
 enum { NAME, ATTRIBUTES, SIZE, POOL, DATA, METADATA, TIME, TAGS, COLUMNS };
@@ -97,4 +98,39 @@ Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs,
             arena, "the volumes can grow to %.0f %% of the thin pool; guests pause when it is full",
             promised / size * 100);
     return status;
+}
+
+bool worker_lvs_has_room_for_templates(const struct worker_lv *pool)
+{
+    const double share = ATL_KEPT_IMAGES_USED_PERCENT / 100.0;
+    return pool->data_share <= share && pool->metadata_share <= share;
+}
+
+static bool is_template(const struct worker_lv *lv, const struct worker_lv *pool)
+{
+    return atl_text_begins(lv->name, WORKER_LVS_TEMPLATE) && !lv->is_writable &&
+           strcmp(lv->pool, pool->name) == 0;
+}
+
+static size_t count_newer_templates(const struct worker_lvs *lvs, const struct worker_lv *pool,
+                                    const struct worker_lv *own)
+{
+    size_t count = 0;
+    for (const struct worker_lv *lv = lvs->items; lv < lvs->items + lvs->count; lv++)
+        count += is_template(lv, pool) && (lv->ctime > own->ctime || (lv->ctime == own->ctime && lv > own));
+    return count;
+}
+
+const char **worker_lvs_stale_templates(const struct worker_lvs *lvs, const struct worker_lv *pool,
+                                        int64_t now_s, struct atl_arena *arena)
+{
+    const size_t kept = worker_lvs_has_room_for_templates(pool) ? ATL_KEPT_TEMPLATES_MAX : 0;
+    const char **names = atl_arena_array(arena, const char *, lvs->count + 1);
+    size_t count = 0;
+    for (const struct worker_lv *lv = lvs->items; lv < lvs->items + lvs->count; lv++)
+        if (is_template(lv, pool) &&
+            (lv->ctime <= now_s - ATL_KEPT_TEMPLATE_LIFE_S || count_newer_templates(lvs, pool, lv) >= kept))
+            names[count++] = lv->name;
+    names[count] = NULL;
+    return names;
 }

@@ -9,10 +9,11 @@
 #include "drivers/btrfs.h"
 #include "io/fs.h"
 #include "io/loop.h"
+#include "pure/storage_types.h"
 
 #define TEMPLATES ".templates"
 
-enum { TEMPLATES_MAX = 8, TEMPLATE_LIFE_S = 7 * 24 * 3600, FREE_PERCENT_MIN = 10 };
+enum { FREE_PERCENT_MIN = 10 };
 
 /* Other users must not reach the set-id programs in it, nor have made it. */
 static int open_templates(const struct worker_call *call, bool creates)
@@ -55,12 +56,12 @@ void worker_btrfs_prune_templates(const struct worker_call *call)
     size_t count = 0;
     while (names[count] != NULL)
         count++;
-    const size_t kept = fs.f_bavail < fs.f_blocks / 100 * FREE_PERCENT_MIN ? 0 : TEMPLATES_MAX;
+    const size_t kept = fs.f_bavail < fs.f_blocks / 100 * FREE_PERCENT_MIN ? 0 : ATL_KEPT_TEMPLATES_MAX;
     for (size_t i = 0; i < count; i++) {
         struct worker_btrfs_info info = {0};
         ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(templates, names[i]);
         if (count - i <= kept && worker_btrfs_describe(fd, &info) &&
-            atl_clock_wall_seconds() - info.ctime < TEMPLATE_LIFE_S)
+            atl_clock_wall_seconds() - info.ctime < ATL_KEPT_TEMPLATE_LIFE_S)
             return;
         (void)worker_btrfs_delete(templates, names[i]); /* the next status tries again */
     }

@@ -91,6 +91,26 @@ static void a_thin_pool_warns_before_it_is_full(void **state)
     assert_non_null(strstr(status->warnings[1], "grow to 150 %"));
 }
 
+static void a_thin_pool_keeps_few_templates(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *report =
+        "data|twi-aotz--|1000||75.00|1.00|1|\nfull|twi-aotz--|1000||1.00|76.00|1|\n"
+        "atoll-template_old|Vri---tz-k|1|data|||7|\natoll-template_own|Vwi-a-tz--|1|data|||7|\n"
+        "atoll-template_new|Vri---tz-k|1|full|||1000000|\nbase-1-disk-0|Vri---tz-k|1|data|||7|\n";
+    for (int i = 0; i < 9; i++)
+        report = atl_arena_format(&arena, "%satoll-template_%d|Vri---tz-k|1|data|||1000000|\n", report, i);
+    const struct worker_lvs lvs = worker_lvs_read(atl_arena_strdup(&arena, report), &arena);
+    const char **names = worker_lvs_stale_templates(&lvs, worker_lvs_find(&lvs, "data"), 1000001, &arena);
+    assert_string_equal(names[0], "atoll-template_old");
+    assert_string_equal(names[1], "atoll-template_0");
+    assert_null(names[2]);
+    names = worker_lvs_stale_templates(&lvs, worker_lvs_find(&lvs, "full"), 1000001, &arena);
+    assert_string_equal(names[0], "atoll-template_new");
+    assert_null(names[1]);
+}
+
 static const char *config_with(const char *conf, const char *skipped)
 {
     static struct atl_arena arena;
@@ -186,6 +206,7 @@ int main(void)
         cmocka_unit_test(a_keyring_gives_only_the_key_of_its_user),
         cmocka_unit_test(a_keyring_may_be_edited_or_pasted),
         cmocka_unit_test(a_thin_pool_warns_before_it_is_full),
+        cmocka_unit_test(a_thin_pool_keeps_few_templates),
         cmocka_unit_test(only_a_setting_counts_as_a_filter),
         cmocka_unit_test(a_group_is_complete_only_with_all_its_devices),
         cmocka_unit_test(only_a_device_that_waits_for_a_server_is_silent),
