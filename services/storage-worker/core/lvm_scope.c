@@ -49,6 +49,14 @@ struct worker_members worker_members_read(char *report, const char *group, struc
     return members;
 }
 
+bool worker_members_match(const char *report, const struct worker_members *known, struct atl_arena *arena)
+{
+    size_t count = 1;
+    for (const char *at = known->devices; *at != '\0'; at++)
+        count += *at == ',';
+    return strstr(report, atl_arena_format(arena, "|%s|%zu|0\n", known->uuid, count)) != NULL;
+}
+
 static bool has_setting(const char *text, const char *name)
 {
     for (const char *at = text; *at != '\0';) {

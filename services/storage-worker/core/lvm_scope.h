@@ -17,6 +17,12 @@ struct worker_members {
 /* Changes the text, which may be NULL. */
 struct worker_members worker_members_read(char *report, const char *group, struct atl_arena *arena);
 
+/* Each row of a report of lvs ends with these columns. */
+#define WORKER_GROUP_COLUMNS "vg_uuid,pv_count,vg_missing_pv_count"
+
+/* Returns whether that report, which lvs made from the known devices, shows that they are the whole group. */
+bool worker_members_match(const char *report, const struct worker_members *known, struct atl_arena *arena);
+
 /* The lists that the administrator has set in lvm.conf. An option would replace them. */
 struct worker_lvm_filters {
     bool has_filter;

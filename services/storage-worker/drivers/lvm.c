@@ -8,11 +8,8 @@
 
 enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err)
 {
-    const char *const words[] = {"lvs",        "--noheadings", "--separator=|",    "--units=b",
-                                 "--nosuffix", "--options",    WORKER_LVS_COLUMNS, call->settings->vgname,
-                                 NULL};
     char *report = NULL;
-    ATL_TRY(worker_lvm_run(call, words, &report, err));
+    ATL_TRY(worker_lvm_report_volumes(call, &report, err));
     *ret_lvs = worker_lvs_read(report, call->arena);
     return ATL_OK;
 }

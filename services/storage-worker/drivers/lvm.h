@@ -22,6 +22,9 @@ ATL_MUST_CHECK enum atl_code worker_lvm_run_in(struct worker_call *call, const c
 ATL_MUST_CHECK enum atl_code worker_lvm_run_on(struct worker_call *call, const char *devices,
                                                const char *const *words, char **ret_output,
                                                struct atl_error *err);
+/* Returns the report of lvs about the storage's volume group. */
+ATL_MUST_CHECK enum atl_code worker_lvm_report_volumes(struct worker_call *call, char **ret_report,
+                                                       struct atl_error *err);
 
 ATL_MUST_CHECK enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs,
                                              struct atl_error *err);

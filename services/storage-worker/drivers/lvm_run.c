@@ -124,27 +124,36 @@ static void remember_members(const struct worker_call *call, const char *path,
         (void)!atl_fs_replace(path, text, strlen(text), &options, NULL);
 }
 
+/* Without a record, `devices` is NULL. */
+static struct worker_members recall_members(const struct worker_call *call, const char *group)
+{
+    char *record = read_or_empty(call, worker_private_path(call, "groups", group));
+    const char *uuid = strsep(&record, " ");
+    return (struct worker_members){.uuid = uuid, .devices = record};
+}
+
+static bool all_answer(const struct worker_call *call, const struct worker_members *known)
+{
+    return known->devices != NULL && find_silent(call, known->devices) == NULL;
+}
+
 /* lvm must not change a group while a device only waits: it would record that device as lost. */
-static enum atl_code find_devices(struct worker_call *call, const char *group, const char **ret_devices,
-                                  struct atl_error *err)
+static enum atl_code find_devices(struct worker_call *call, const char *group, bool must_search,
+                                  const char **ret_devices, struct atl_error *err)
 {
     if (strchr(group, '/') != NULL)
         return atl_fail(err, ATL_E_INVALID, "vgname", "'%s' is not the name of a volume group", group);
-    const char *path = worker_private_path(call, "groups", group);
-    char *record = read_or_empty(call, path);
-    struct worker_members known = {.uuid = strsep(&record, " ")};
-    known.devices = record;
-
+    const struct worker_members known = recall_members(call, group);
     struct worker_members members = {0};
-    const bool is_usable = record != NULL && find_silent(call, known.devices) == NULL;
-    if (!is_usable || !confirm_members(call, group, &known, &members))
+    if (must_search || !all_answer(call, &known) || !confirm_members(call, group, &known, &members))
         ATL_TRY(search_members(call, group, &members, err));
-    const char *silent = record != NULL && !members.is_complete ? find_silent(call, known.devices) : NULL;
+    const char *silent =
+        known.devices != NULL && !members.is_complete ? find_silent(call, known.devices) : NULL;
     if (silent != NULL)
         return atl_fail(err, ATL_E_IO, NULL, "%s of the volume group '%s' does not answer", silent, group);
     if (members.devices[0] == '\0')
         return atl_fail(err, ATL_E_IO, "vgname", "lvm does not find the volume group '%s'", group);
-    remember_members(call, path, &members);
+    remember_members(call, worker_private_path(call, "groups", group), &members);
     *ret_devices = members.devices;
     return ATL_OK;
 }
@@ -153,7 +162,7 @@ enum atl_code worker_lvm_run_in(struct worker_call *call, const char *group, con
                                 char **ret_output, struct atl_error *err)
 {
     const char *devices = NULL;
-    ATL_TRY(find_devices(call, group, &devices, err));
+    ATL_TRY(find_devices(call, group, false, &devices, err));
     return worker_lvm_run_on(call, devices, words, ret_output, err);
 }
 
@@ -163,8 +172,35 @@ enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
     if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)
         return ATL_E_INVALID;
     if (call->group_devices == NULL || atl_clock_monotonic() - call->group_checked_at > CHECK_LIFE) {
-        ATL_TRY(find_devices(call, call->settings->vgname, &call->group_devices, err));
+        ATL_TRY(find_devices(call, call->settings->vgname, false, &call->group_devices, err));
         call->group_checked_at = atl_clock_monotonic();
     }
     return worker_lvm_run_on(call, call->group_devices, words, ret_output, err);
+}
+
+/* Most requests begin with this report. If it confirms the remembered devices, they need no other check. */
+enum atl_code worker_lvm_report_volumes(struct worker_call *call, char **ret_report, struct atl_error *err)
+{
+    const char *group = call->settings->vgname;
+    const char *const words[] = {"lvs",
+                                 "--noheadings",
+                                 "--separator=|",
+                                 "--units=b",
+                                 "--nosuffix",
+                                 "--options",
+                                 WORKER_LVS_COLUMNS "," WORKER_GROUP_COLUMNS,
+                                 group,
+                                 NULL};
+    if (call->group_devices != NULL || group == NULL || strchr(group, '/') != NULL)
+        return worker_lvm_run(call, words, ret_report, err);
+    const struct worker_members known = recall_members(call, group);
+    const bool has_report =
+        all_answer(call, &known) && worker_lvm_run_on(call, known.devices, words, ret_report, NULL) == ATL_OK;
+    const bool is_confirmed = has_report && worker_members_match(*ret_report, &known, call->arena);
+    if (is_confirmed)
+        call->group_devices = known.devices;
+    else /* a group without volumes has no row */
+        ATL_TRY(find_devices(call, group, !has_report, &call->group_devices, err));
+    call->group_checked_at = atl_clock_monotonic();
+    return is_confirmed ? ATL_OK : worker_lvm_run_on(call, call->group_devices, words, ret_report, err);
 }

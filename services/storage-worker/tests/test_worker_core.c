@@ -157,6 +157,18 @@ static void a_group_is_complete_only_with_all_its_devices(void **state)
     }
 }
 
+static void a_list_of_volumes_confirms_only_an_unchanged_group(void **state)
+{
+    (void)state;
+    const struct worker_members known = {.uuid = "U", .devices = "/dev/sdb,/dev/sdd"};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    assert_true(worker_members_match("  data|twi-aotz--|4096||1.0|2.0|5||U|2|0\n", &known, &arena));
+    static const char *const others[] = {"", "  data|tag|V|2|0\n", "  data|tag|U|3|1\n", "  data|tag|U|2|1\n",
+                                         "  data|tag|U|1|0\n"};
+    for (size_t i = 0; i < ATL_COUNT(others); i++)
+        assert_false(worker_members_match(others[i], &known, &arena));
+}
+
 static void only_a_device_that_waits_for_a_server_is_silent(void **state)
 {
     (void)state;
@@ -209,6 +221,7 @@ int main(void)
         cmocka_unit_test(a_thin_pool_keeps_few_templates),
         cmocka_unit_test(only_a_setting_counts_as_a_filter),
         cmocka_unit_test(a_group_is_complete_only_with_all_its_devices),
+        cmocka_unit_test(a_list_of_volumes_confirms_only_an_unchanged_group),
         cmocka_unit_test(only_a_device_that_waits_for_a_server_is_silent),
         cmocka_unit_test(a_scan_leaves_out_hidden_shares),
     };
