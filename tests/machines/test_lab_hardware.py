@@ -43,8 +43,8 @@ class Hardware(unittest.TestCase):
                      lambda: (name in str(self.rest.get("/nodes/l1/hardware/usb"))) == is_there, 1)
 
     def assert_attached(self, times: int) -> None:
-        wait_for_api("the task", LIMIT_S, lambda: len(set(self.list_results()) & {None, "RUNNING"}) == 0
-                     and len(self.list_results()) >= times, 1)
+        wait_for_api("the task", LIMIT_S, lambda: len(results := self.list_results()) >= times
+                     and not set(results) & {None, "RUNNING"}, 1)
         self.assertEqual(self.list_results(), ["OK"] * times, self.machine.run("journalctl -n 20 -u libvirtd"))
         self.assertEqual(self.rest.post(VM + "/monitor", command="info usb").count("QEMU USB Mouse"), 1)
         number = self.machine.run("cat $(dirname $(grep -l Mouse /sys/bus/usb/devices/*/product))/devnum").strip()
