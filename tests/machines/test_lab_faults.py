@@ -154,7 +154,7 @@ class Groups(Case):
         size = do("get", "storage/thick/status")["total"]
         shell(f"vgextend pve {SPARE_DISK}")
         do("post", "storage/thick/content", vmid=200, filename="vm-200-disk-0", size="8G")
-        do("delete", "storage/thick/content/thick:vm-200-disk-0")
+        do("delete", "storage/thick/content/thick:vm-200-disk-0", **{"for-good": 1})
         shell(f"vgreduce pve {SPARE_DISK}; pvremove {SPARE_DISK}")
         self.use_local_pool()
         wait_for("the former size", 60, lambda: do("get", "storage/thick/status")["total"] == size, 1)

@@ -160,6 +160,7 @@ class San(unittest.TestCase):
         names = shell(1, "lvs --noheadings -o lv_name san").split()
         self.assertEqual(len(names), 6)
         shell(2, "; ".join(f"pvesm free san:{name}" for name in names))
+        shell(1, "atoll bin empty --all")
 
     def test_a_guest_may_use_the_name_of_the_group(self) -> None:
         shell(1, "pvesm alloc one 230 vm-230-disk-0 16M; truncate -s 16M /srv/guest; guest=$(losetup -f --show /srv/guest)\n"
