@@ -112,6 +112,14 @@ static bool is_template(const struct worker_lv *lv, const struct worker_lv *pool
            strcmp(lv->pool, pool->name) == 0;
 }
 
+size_t worker_lvs_count_templates(const struct worker_lvs *lvs, const struct worker_lv *pool)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < lvs->count; i++)
+        count += is_template(&lvs->items[i], pool);
+    return count;
+}
+
 static size_t count_newer_templates(const struct worker_lvs *lvs, const struct worker_lv *pool,
                                     const struct worker_lv *own)
 {

@@ -36,12 +36,13 @@ const struct worker_lv *worker_lvs_find(const struct worker_lvs *lvs, const char
 Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs, const struct worker_lv *pool,
                                                    struct atl_arena *arena);
 
-/* A thin pool keeps unpacked templates as read-only volumes whose names begin like this. */
+/* A thin pool keeps unpacked templates as read-only volumes with this prefix. */
 #define WORKER_LVS_TEMPLATE "atoll-template_"
 /* Returns the names of those that the pool must no longer keep; NULL-terminated. now_s: seconds since 1970.
  */
 const char **worker_lvs_stale_templates(const struct worker_lvs *lvs, const struct worker_lv *pool,
                                         int64_t now_s, struct atl_arena *arena);
+size_t worker_lvs_count_templates(const struct worker_lvs *lvs, const struct worker_lv *pool);
 bool worker_lvs_has_room_for_templates(const struct worker_lv *pool);
 
 #endif

@@ -123,6 +123,18 @@ enum atl_code worker_disks_remove_group(struct worker_disks *disks, struct atl_e
     return disks->job->only_checks ? ATL_OK : remove_group(disks, disks->job->name, err);
 }
 
+/* The kept templates are only a cache, so they go with their pool. */
+static enum atl_code count_templates(struct worker_disks *disks, const Atoll__Disk__V1__ThinPool *pool,
+                                     uint64_t *ret_count, struct atl_error *err)
+{
+    char *report = NULL;
+    ATL_TRY(read_report(disks, "lvs", WORKER_LVS_COLUMNS, pool->vg, &report, err));
+    const struct worker_lvs lvs = worker_lvs_read(report, disks->arena);
+    const struct worker_lv *listed = worker_lvs_find(&lvs, pool->lv);
+    *ret_count = listed != NULL ? worker_lvs_count_templates(&lvs, listed) : 0;
+    return ATL_OK;
+}
+
 enum atl_code worker_disks_remove_thin_pool(struct worker_disks *disks, struct atl_error *err)
 {
     const Atoll__Disk__V1__Job *job = disks->job;
@@ -137,12 +149,15 @@ enum atl_code worker_disks_remove_thin_pool(struct worker_disks *disks, struct a
     if (pool == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no thin pool '%s' in that volume group",
                         job->name);
+    uint64_t templates = 0;
     if (pool->volumes > 0)
+        ATL_TRY(count_templates(disks, pool, &templates, err));
+    if (pool->volumes > templates)
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "thin pool '%s' still has %" PRIu64 " volumes; remove them first", pool->lv,
-                        pool->volumes);
+                        pool->volumes - templates);
     if (job->wipes)
-        ATL_TRY(check_removal(disks, pool->vg, 1, err));
+        ATL_TRY(check_removal(disks, pool->vg, 1 + templates, err));
     if (job->only_checks)
         return ATL_OK;
     const char *full_name = atl_arena_format(disks->arena, "%s/%s", pool->vg, pool->lv);
