@@ -446,8 +446,7 @@ static ProtobufCMessage *preview_storage_removal(struct storage_job *job,
     return &atl_preview_answer(&preview)->base;
 }
 
-/* The warning also accompanies a refusal and a preview. */
-static void warn_of_bin(struct storage_job *job, const char *storage)
+void storage_job_warn_of_bin(struct storage_job *job, const char *storage, const char *node)
 {
     const struct atl_bin bin = atl_bin_from_cache(job->agent->tree_cache, &job->arena);
     size_t count = 0;
@@ -455,7 +454,8 @@ static void warn_of_bin(struct storage_job *job, const char *storage)
         const Atoll__Bin__V1__Record *record = bin.items[i].record;
         bool is_here = false;
         for (size_t k = 0; k < record->n_volume; k++)
-            is_here |= atl_text_is(atl_bin_storage_of(record->volume[k], &job->arena), storage);
+            is_here |= atl_bin_volume_is_at(record, record->volume[k],
+                                            (struct atl_bin_place){storage, node ?: record->node});
         count += is_here;
     }
     if (count > 0)
@@ -480,7 +480,7 @@ void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request
         job->extra = change;
     }
     if (storage != NULL)
-        warn_of_bin(job, storage->id);
+        storage_job_warn_of_bin(job, storage->id, NULL);
     if (atl_request_is_preview(request))
         job->output = storage != NULL ? preview_storage_removal(job, storage)
                                       : &pb_preview_preview_new(&job->arena)->base;

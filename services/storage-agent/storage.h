@@ -147,6 +147,11 @@ bool storage_job_may_allocate(struct storage_job *job, const char *storage);
 
 /* Adds the warnings about storage.cfg to the answer, if the caller may see all storages. */
 void storage_job_warn(struct storage_job *job);
+/*
+ * Warns if entries of the bin have volumes on a storage of this node; NULL stands for all nodes. The warning
+ * also accompanies a refusal and a preview.
+ */
+void storage_job_warn_of_bin(struct storage_job *job, const char *storage, const char *node);
 
 /* Returns the sorted ids of all containers, as a copy that threads can search with storage_id_in(). */
 const uint32_t *storage_container_ids(const struct storage_agent *agent, struct atl_arena *arena,

@@ -6,6 +6,7 @@ from typing import Any, cast
 
 import support_path  # noqa: F401
 from support import lab_image
+from support.deploy import guests
 from support.lab import Lab
 from support.rest import ApiError, TaskError
 from support.skips import require_root
@@ -68,7 +69,8 @@ class Disks(unittest.TestCase):
         shell("echo secret-phrase | zfs create -o encryption=on -o keyformat=passphrase zed/enc\n"
               "pvesm add zfspool enc --pool zed/enc; pvesm alloc enc 500 vm-500-disk-0 1M\n"
               "pvesm export enc:vm-500-disk-0 zfs /srv/stream; pvesm import zed:vm-501-disk-0 zfs /srv/stream\n"
-              "pvesm free enc:vm-500-disk-0; pvesm free zed:vm-501-disk-0; zfs unmount zed/enc; zfs unload-key zed/enc")
+              "pvesm free enc:vm-500-disk-0; pvesm free zed:vm-501-disk-0; atoll bin empty --all\n"
+              "zfs unmount zed/enc; zfs unload-key zed/enc")
         wait_for_api("the missing key", 120, lambda: "load-key" in shell("pvesm list enc 2>&1 || true"), 3)
         shell("pvesm remove enc; zfs destroy zed/enc")
 
@@ -96,7 +98,14 @@ class Disks(unittest.TestCase):
         with self.assertRaisesRegex(ApiError, "guest 100 has 'zed:"):
             do("delete", "disks/zfs/zed")
         do("delete", "qemu/100")
+        template = os.path.basename(guests.TEMPLATE)
+        shell(f"set -e; atoll storage upload local --content vztmpl --filename /share/{template}\n"
+              f"pct create 102 local:vztmpl/{template} --rootfs thin:0.0625; atoll ct delete 102 --for-good 1\n"
+              "lvs thin | grep atoll-template_")
+        self.assertRegex(shell("pvesh delete /nodes/l1/disks/lvmthin/thin --volume-group thin 2>&1 || true"),
+                         r"(?s)^(?=.*1 entry of the bin has volumes on storage 'thin')(?=.*still has 1 volume)")
         do("delete", "disks/zfs/zed", **CLEAN)
+        shell("atoll bin empty --all")  # one of its volumes has gone with the pool
         do("delete", "disks/lvmthin/thin", **CLEAN, **{"volume-group": "thin"})
         do("delete", "disks/directory/my-files", **CLEAN)
 

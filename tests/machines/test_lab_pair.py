@@ -137,6 +137,7 @@ class San(unittest.TestCase):
         shell(1, "vgcreate san /dev/loop7; pvesm add lvm san --vgname san --shared 1 --snapshot-as-volume-chain 1")
 
     def tearDown(self) -> None:
+        shell(1, "atoll bin empty --all")
         self.assertEqual(shell(2, "vgck --devices /dev/loop7 san; lvs --devices /dev/loop7 --noheadings san"), "")
 
     def test_a_chain_follows_its_running_vm(self) -> None:
@@ -160,7 +161,6 @@ class San(unittest.TestCase):
         names = shell(1, "lvs --noheadings -o lv_name san").split()
         self.assertEqual(len(names), 6)
         shell(2, "; ".join(f"pvesm free san:{name}" for name in names))
-        shell(1, "atoll bin empty --all")
 
     def test_a_guest_may_use_the_name_of_the_group(self) -> None:
         shell(1, "pvesm alloc one 230 vm-230-disk-0 16M; truncate -s 16M /srv/guest; guest=$(losetup -f --show /srv/guest)\n"

@@ -85,6 +85,13 @@ void storage_disks_protect(const struct storage_uses *uses, const char *node,
     }
 }
 
+bool storage_place_holds(const struct storage_place *place, const struct storage_definition *storage,
+                         struct atl_arena *arena)
+{
+    return (storage->shared || storage_is_on_node(storage, place->node)) &&
+           holds_storage(place, storage, arena);
+}
+
 enum atl_code storage_place_check_unused(const struct storage_place *place, const struct storage_uses *uses,
                                          struct atl_error *err)
 {
@@ -105,10 +112,8 @@ enum atl_code storage_place_check_unused(const struct storage_place *place, cons
     }
     for (size_t i = 0; i < uses->config->count; i++) {
         const struct storage_definition *storage = &uses->config->storages[i];
-        if ((!storage->shared && !storage_is_on_node(storage, place->node)) ||
-            !holds_storage(place, storage, uses->arena))
-            continue;
-        ATL_TRY(storage_check_may_delete(storage, err));
+        if (storage_place_holds(place, storage, uses->arena))
+            ATL_TRY(storage_check_may_delete(storage, err));
     }
     return ATL_OK;
 }

@@ -19,6 +19,9 @@ struct storage_place {
 /* Adds the devices of the node's guests and the volume groups of its storages to the job. */
 void storage_disks_protect(const struct storage_uses *uses, const char *node,
                            const struct storage_place *removed, Atoll__Disk__V1__Job *job);
+/* Returns whether the storage lies there, on the place's node. */
+bool storage_place_holds(const struct storage_place *place, const struct storage_definition *storage,
+                         struct atl_arena *arena);
 /* Errors: ATL_E_STATE a guest has a volume there, or an imported storage lies there. */
 ATL_MUST_CHECK enum atl_code storage_place_check_unused(const struct storage_place *place,
                                                         const struct storage_uses *uses,

@@ -89,6 +89,9 @@ static void start_change(void *agent, struct atl_request *request, const Protobu
     ask->has_wipes = ask->wipes;
     pb_disk_job_set_action(ask, change->action);
     const struct storage_place place = {change->type, ask->name, ask->volume_group, job->agent->node};
+    for (size_t i = 0; change->removes && i < job->config.count; i++)
+        if (storage_place_holds(&place, &job->config.storages[i], &job->arena))
+            storage_job_warn_of_bin(job, job->config.storages[i].id, place.node);
     job->code = storage_disks_add_users(job, change->removes ? &place : NULL);
     if (job->code == ATL_OK && change->devices != NULL)
         job->code = add_devices(job, ask, change->devices);
