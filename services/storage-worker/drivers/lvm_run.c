@@ -182,15 +182,9 @@ enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
 enum atl_code worker_lvm_report_volumes(struct worker_call *call, char **ret_report, struct atl_error *err)
 {
     const char *group = call->settings->vgname;
-    const char *const words[] = {"lvs",
-                                 "--noheadings",
-                                 "--separator=|",
-                                 "--units=b",
-                                 "--nosuffix",
-                                 "--options",
-                                 WORKER_LVS_COLUMNS "," WORKER_GROUP_COLUMNS,
-                                 group,
-                                 NULL};
+    const char *columns = WORKER_LVS_COLUMNS "," WORKER_GROUP_COLUMNS;
+    const char *const words[] = {"lvs",       "--noheadings", "--separator=|", "--units=b", "--nosuffix",
+                                 "--options", columns,        group,           NULL};
     if (call->group_devices != NULL || group == NULL || strchr(group, '/') != NULL)
         return worker_lvm_run(call, words, ret_report, err);
     const struct worker_members known = recall_members(call, group);
