@@ -179,7 +179,7 @@ static void advise_disks(struct advisor *advisor)
     } else if (threadless[0] != '\0') {
         begin_advice(advisor, "disks", "no-io-thread", threadless);
         explain_advice(advisor, "without an I/O thread, a disk shares QEMU's main thread",
-                       "mounts by UUID or label, because SCSI disks may get other names");
+                       "nothing, unless it mounts SCSI disks by names such as sda, which may change");
     } else {
         return;
     }
