@@ -7,6 +7,7 @@ from report import TOP, Report
 
 JOBS = str(os.cpu_count() or 2)
 done = {}  # build folder -> whether its whole build passed in this run
+SECTIONS = ("build", "web", "run", "guest", "launcher", "test")  # of deploy/packages.txt
 CCACHE = {"CCACHE_BASEDIR": TOP, "CCACHE_NOHASHDIR": "1"}
 
 
@@ -40,11 +41,13 @@ def build(report, preset, name=None, targets=(), timeout=3600, label=None):
 
 
 def configure(preset: str) -> None:
+    """Installs the compiler first. Without it, CMake leaves a cache with which each later build fails."""
+    subprocess.run(["tools/install-packages.sh", *SECTIONS], cwd=TOP, check=True)
     subprocess.run(["cmake", "--preset", preset], cwd=TOP, stdout=subprocess.DEVNULL, check=True)
 
 
 def install_packages(report: Report, *more_sections: str) -> bool:
-    command = ["tools/install-packages.sh", "build", "web", "run", "guest", "launcher", "test", *more_sections]
+    command = ["tools/install-packages.sh", *SECTIONS, *more_sections]
     return report.run("-".join(["packages", *more_sections]), command, 3600)
 
 
