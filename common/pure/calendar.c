@@ -224,20 +224,26 @@ struct atl_date atl_calendar_date(int64_t day)
                              .day = (int)(of_year - (153 * since_march + 2) / 5 + 1)};
 }
 
-static bool matches_day(const struct atl_calendar *calendar, int64_t day)
+/* Returns 0 if the day matches. Otherwise that many days from it on do not match. */
+static int count_skipped_days(const struct atl_calendar *calendar, int64_t day)
 {
+    enum { SHORTEST_MONTH = 28 };
     const struct atl_date date = atl_calendar_date(day);
-    return has_bit(&calendar->weekdays, (day + 3) % 7) && has_bit(&calendar->months, date.month - 1) &&
-           has_bit(&calendar->days, date.day - 1) &&
-           has_bit(calendar->years, date.year - ATL_CALENDAR_YEAR_MIN);
+    const int rest_of_month = date.day < SHORTEST_MONTH ? SHORTEST_MONTH + 1 - date.day : 1;
+    if (!has_bit(calendar->years, date.year - ATL_CALENDAR_YEAR_MIN))
+        return rest_of_month + (12 - date.month) * SHORTEST_MONTH;
+    if (!has_bit(&calendar->months, date.month - 1))
+        return rest_of_month;
+    return has_bit(&calendar->weekdays, (day + 3) % 7) && has_bit(&calendar->days, date.day - 1) ? 0 : 1;
 }
 
 /* Returns the first matching clock reading later than `after`, or -1. */
 static int64_t next_reading(const struct atl_calendar *calendar, int64_t after)
 {
     for (int64_t at = after < 0 ? 0 : after + 1; at < TIME_MAX;) {
-        if (!matches_day(calendar, at / DAY))
-            at += DAY - at % DAY;
+        const int64_t skipped_days = count_skipped_days(calendar, at / DAY);
+        if (skipped_days > 0)
+            at += skipped_days * DAY - at % DAY;
         else if (!has_bit(&calendar->hours, at % DAY / HOUR))
             at += HOUR - at % HOUR;
         else if (!has_bit(&calendar->minutes, at % HOUR / MINUTE))

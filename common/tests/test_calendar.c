@@ -59,6 +59,23 @@ static void schedules_give_their_documented_times(void **state)
         assert_string_equal(events(cases[i][0], "2027-01-01 12:30"), cases[i][1]);
 }
 
+static void no_start_skips_the_first_day_of_a_year_or_month(void **state)
+{
+    (void)state;
+    static const char *const days[] = {"2029-01-01", "2029-03-01"};
+    for (size_t i = 0; i < ATL_COUNT(days); i++) {
+        struct atl_calendar calendar;
+        int64_t expected = 0;
+        int64_t found = 0;
+        assert_true(atl_text_date(days[i], &expected));
+        assert_int_equal(atl_calendar_parse(days[i], &calendar, NULL), ATL_OK);
+        for (int64_t days_before = 1; days_before < 800; days_before++) {
+            assert_true(atl_calendar_next(&calendar, expected - days_before * 86400, NULL, &found));
+            assert_int_equal(found, expected);
+        }
+    }
+}
+
 static void daylight_saving_neither_loses_nor_doubles_a_daily_event(void **state)
 {
     (void)state;
@@ -90,6 +107,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(schedules_give_their_documented_times),
+        cmocka_unit_test(no_start_skips_the_first_day_of_a_year_or_month),
         cmocka_unit_test(daylight_saving_neither_loses_nor_doubles_a_daily_event),
         cmocka_unit_test(malformed_schedules_are_refused),
     };
