@@ -86,6 +86,7 @@ class Disks:
     """Every type that creates disks passes these."""
     STORAGE = ""
     NAME = "vm-100-{}"
+    CLOUDINIT = ""  # if NAME does not fit that drive
     CLONES = 50
 
     def setUp(self) -> None:
@@ -113,7 +114,7 @@ class Disks:
     def test_a_vm_boots_and_grows_and_returns_to_its_memory(self) -> None:
         store = self.STORAGE
         env.make_vm(100, virtio0=f"{store}:0,import-from={IMAGE}", virtio1=f"{store}:0.01", ide2=f"{store}:cloudinit")
-        names = [self.NAME.format(name) for name in ("cloudinit", "disk-0", "disk-1")]
+        names = [self.CLOUDINIT or self.NAME.format("cloudinit"), self.NAME.format("disk-0"), self.NAME.format("disk-1")]
         self.case.assertEqual(volumes(store), [f"{store}:{name}" for name in names])
         self.in_vm(100, "echo before >/dev/vdb; sync; echo kept >/dev/.memory")
         do("post", "qemu", 100, "snapshot", snapname="one", vmstate=1)
@@ -346,6 +347,7 @@ class Rbd(Disks, unittest.TestCase):
 class Btrfs(Disks, unittest.TestCase):
     STORAGE = "butter"
     NAME = "100/vm-100-{}.raw"
+    CLOUDINIT = "100/vm-100-cloudinit.qcow2"
 
     @classmethod
     def setUpClass(cls) -> None:
