@@ -59,8 +59,13 @@ def has_private_file(loop: str, pid: int) -> bool:
     return f"/dev/{loop}" in devices.split()
 
 
-def cgroup_names() -> set[str]:
-    return {os.path.basename(folder.rstrip("/")) for folder in cleanup.cgroups()}
+def cgroup_folders() -> set[tuple[str, str]]:
+    """Returns each with its inode, because the node of another test can take a name as soon as it is free."""
+    found = set()
+    for folder in cleanup.cgroups():
+        with contextlib.suppress(FileNotFoundError):
+            found.add((folder, str(os.stat(folder).st_ino)))
+    return found
 
 
 def loop_devices() -> set[tuple[str, str]]:
@@ -76,26 +81,27 @@ class Resources:
 
     def __init__(self) -> None:
         self.old_mounts = mount_points()
-        self.old_cgroups = cgroup_names()
+        self.old_cgroups = cgroup_folders()
         self.old_loops = loop_devices()
-        self.cgroup_names: set[str] = set()
+        self.cgroup_folders: set[tuple[str, str]] = set()
         self.loop_devices: set[tuple[str, str]] = set()
         self.on_machine = self.old_cgroups | self.old_loops
         self.quiet_rounds = 0
 
     def watch(self) -> None:
         """Samples often after the machine got a cgroup or loop device. A sample of a cluster takes 40 ms."""
-        before, self.on_machine = self.on_machine, cgroup_names() | loop_devices()
+        before, self.on_machine = self.on_machine, cgroup_folders() | loop_devices()
         self.quiet_rounds = 0 if self.on_machine - before else self.quiet_rounds + 1
         if self.quiet_rounds < QUIET_ROUNDS or self.quiet_rounds % QUIET_ROUNDS == 0:
             self.sample()
 
     def sample(self) -> None:
-        namespaces = {}
+        namespaces, names, folders = {}, set(), cgroup_folders()
         for pid in [os.getpid(), *processes()]:
-            self.cgroup_names.update(re.findall(r"^\d+:[^:]*:/([^/\n]+)", read(f"/proc/{pid}/cgroup"), re.M))
+            names.update(re.findall(r"^\d+:[^:]*:/([^/\n]+)", read(f"/proc/{pid}/cgroup"), re.M))
             with contextlib.suppress(OSError):
                 namespaces[os.readlink(f"/proc/{pid}/ns/mnt")] = pid
+        self.cgroup_folders.update(folder for folder in folders if Path(folder[0]).name in names)
         for pid in namespaces.values():
             for name in re.findall(r" - \S+ /dev/(loop\d+) ", read(f"/proc/{pid}/mountinfo")):
                 self.loop_devices.add((name, loop_identity(name)))
@@ -104,8 +110,7 @@ class Resources:
                 self.loop_devices.add((name, identity))
 
     def cgroups(self) -> list[str]:
-        return [folder for folder in cleanup.cgroups()
-                if os.path.basename(folder.rstrip("/")) in self.cgroup_names - self.old_cgroups]
+        return sorted(path for path, _ in cgroup_folders() & self.cgroup_folders - self.old_cgroups)
 
     def loops(self) -> list[str]:
         return [f"/dev/{name}" for name, identity in sorted(self.loop_devices - self.old_loops)

@@ -21,6 +21,10 @@ LEAVE_DEVICE_OF_NODE = """
 mkdir node; unshare --mount sh -ec 'mount -t tmpfs node node; truncate -s 1M node/data; losetup --find --show node/data >device
 sleep 600 >/dev/null 2>&1 &'
 """
+FREE_A_CGROUP = """
+mkdir "$CGROUP"; sh -ec 'echo $$ >"$CGROUP/cgroup.procs"; sleep 3'; rmdir "$CGROUP"
+echo freed; read -r _
+"""
 
 
 class Contain(unittest.TestCase):
@@ -54,6 +58,15 @@ class Contain(unittest.TestCase):
         self.assertEqual(code, 1)
         self.assertIn(f"loop device {(self.folder / 'device').read_text().strip()}", output)
         self.assertNotIn("cannot remove", output)
+
+    def test_another_test_may_take_the_name_of_a_removed_cgroup(self) -> None:
+        with subprocess.Popen([sys.executable, CONTAIN, "600", "sh", "-ec", FREE_A_CGROUP], text=True, stdin=subprocess.PIPE,
+                              env={**os.environ, "CGROUP": self.cgroup, "ATL_LEAVE_SECONDS": "0"},
+                              stdout=subprocess.PIPE) as run:
+            self.assertEqual(run.stdout.readline(), "freed\n")
+            os.mkdir(self.cgroup)
+            self.assertEqual((run.communicate("\n")[0], run.returncode), ("", 0))
+        os.rmdir(self.cgroup)
 
     def test_the_exit_code_stays_and_a_process_may_end_late(self) -> None:
         self.assertEqual(self.run_test("sleep 0.3 & exit 77", leave_s=600), (77, ""))
