@@ -35,7 +35,7 @@ class Minio(s3_cases.ProviderCases):
         home.rest.post("/storage", storage="spare", type="dir", path=home.top / "spare", content="rootdir")
         branch.pair("shop")
         branch.task("shop-disk", "connect", storage="daily")
-        env.make_ct(300, start=False)
+        env.make_ct(300, start=False, onboot=1)
 
         def back_up(name: str) -> None:
             env.rest.put(env.path("lxc", 300, "config"), hostname=name)
