@@ -152,8 +152,9 @@ class StartCheck(unittest.TestCase):
                                       configuration=size)
             self.assertEqual([row["type"] for row in found["warnings"] if row["type"].startswith("start-")],
                              ["start-fails"] * faults, found)
-        log = self.do("qemu", vmid=340, cores=999, scsi0=f"local:0,import-from={found['disks']['scsi0']['volid']}")
-        self.assertIn("WARN: the VM cannot start: QEMU does not start", log)
+        log = self.do("qemu", vmid=340, cores=999, machine="q35",
+                      scsi0=f"local:0,import-from={found['disks']['scsi0']['volid']}")
+        self.assertIn("WARN: the VM cannot start: cores: more than 255 processors need KVM", log)
 
 
 if __name__ == "__main__":
