@@ -36,6 +36,10 @@ class Routing(VnetCase):
     def rows(self, path: str, key: str) -> list[str]:
         return sorted(row[key] for row in self.rest.get(f"/nodes/n1/sdn/{path}"))
 
+    def wait_for_neighbors(self, fabric: str, names: list[str]) -> None:
+        """A session can come up the other way round the ring, before its own link has an adjacency."""
+        wait_for("both neighbors", 30, lambda: self.rows(f"fabrics/{fabric}/neighbors", "neighbor") == names, 0.5)
+
     def sessions(self) -> dict[str, int]:
         """Returns how often each established BGP session of the first node has come up."""
         peers = json.loads(self.sh(1, "vtysh -c 'show bgp l2vpn evpn summary json'")).get("peers", {})
@@ -57,7 +61,7 @@ class Routing(VnetCase):
         self.wait_to_reach(201, "10.30.0.3", 90)
         self.assertFalse(self.reaches(201, "10.30.0.4"))
         wait_for("both sessions", 30, lambda: len(self.sessions()) == 2, 0.5)
-        self.assertEqual(self.rows("fabrics/ring/neighbors", "neighbor"), ["10.99.0.2", "10.99.0.3"])
+        self.wait_for_neighbors("ring", ["10.99.0.2", "10.99.0.3"])
         wait_for("both routes", 30, lambda: self.rows("fabrics/ring/routes", "route") == ["10.99.0.2/32", "10.99.0.3/32"], 0.5)
         self.assertNotIn("101101", self.sh(1, "vtysh -c 'show bgp l2vpn evpn neighbors 10.99.0.3 routes'"))
 
@@ -115,7 +119,7 @@ class Routing(VnetCase):
         self.assertNotIn("10.99.0.", self.sh(1, "ip address"))
         wait_for("the new sessions", 90, lambda: sorted(self.sessions()) == ["10.98.0.2", "10.98.0.3"], 0.5)
         self.wait_to_reach(201, "10.30.0.3")
-        self.assertEqual(self.rows("fabrics/mesh/neighbors", "neighbor"), ["n2", "n3"])
+        self.wait_for_neighbors("mesh", ["n2", "n3"])
         self.assertEqual(self.rows("fabrics/mesh/routes", "route"), ["10.98.0.2/32", "10.98.0.3/32"])
 
     def test_7_bgp_and_isis_controllers_exchange_routes(self) -> None:
