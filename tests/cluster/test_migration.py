@@ -655,6 +655,7 @@ class Migration(unittest.TestCase):
         """The cluster's bandwidth limit applies unless the request sets one."""
         mib_s = 4
         self.ensure(1, running=True)
+        self.boot_id(1)  # the memory of a guest that has not booted is nearly all zeros
         rest = self.rest(1)
         rest.put("/cluster/options", bwlimit=f"migration={mib_s * 1024}")
         self.addCleanup(rest.put, "/cluster/options", delete="bwlimit")
