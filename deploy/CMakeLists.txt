@@ -103,14 +103,16 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 atl_package(node atoll "open virtualization platform: virtual machines, containers, clusters
 Atoll runs QEMU virtual machines and LXC containers on one host or in a
 cluster with high availability. It has a REST API and a command line.
 
 This package contains the services and the command line of a node.")
-list(APPEND CPACK_DEBIAN_NODE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/package/node/conffiles
-  ${CMAKE_CURRENT_SOURCE_DIR}/package/node/triggers)
+# Control files get their modes from the build, because CPack's strict permissions make `triggers` executable.
+foreach(name conffiles triggers)
+  configure_file(package/node/${name} ${ATL_PACKAGE}/control/node/${name} COPYONLY NO_SOURCE_PERMISSIONS)
+  list(APPEND CPACK_DEBIAN_NODE_PACKAGE_CONTROL_EXTRA ${ATL_PACKAGE}/control/node/${name})
+endforeach()
 atl_depends("(run|package)" CPACK_DEBIAN_NODE_PACKAGE_DEPENDS)
 set(CPACK_DEBIAN_NODE_PACKAGE_CONFLICTS "atoll-witness, atoll-associate")
 set(CPACK_DEBIAN_NODE_PACKAGE_RECOMMENDS "etcd-server, corosync, corosync-qdevice, gdisk, libnss3-tools, smartmontools")

@@ -369,6 +369,8 @@ def main():
         os.makedirs(os.path.dirname(os.path.join(folder, name)), exist_ok=True)
         with open(os.path.join(folder, name), "w", encoding="utf-8") as out:
             out.write(text)
+        if name.startswith("control/"):
+            os.chmod(os.path.join(folder, name), 0o755)
 
 
 if __name__ == "__main__":

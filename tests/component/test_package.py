@@ -156,8 +156,11 @@ class Installation(unittest.TestCase):
             run("dpkg-deb", "-R", glob.glob(os.path.join(folder, f"{package}_*.deb"))[0], unpacked)
             self.assertLessEqual({mode for path, (mode, _, _) in file_modes(unpacked).items()
                                   if not os.path.islink(os.path.join(unpacked, path))}, {"0o755", "0o644"})
-            for script in ("postinst", "prerm", "postrm"):
-                run("sh", "-n", os.path.join(unpacked, "DEBIAN", script))
+            control = os.path.join(unpacked, "DEBIAN")
+            scripts = {name for name in os.listdir(control) if os.access(os.path.join(control, name), os.X_OK)}
+            self.assertEqual(scripts, {"postinst", "prerm", "postrm"})
+            for script in scripts:
+                run("sh", "-n", os.path.join(control, script))
             packed |= {line.split(maxsplit=1)[1].strip()
                        for line in open(os.path.join(unpacked, "DEBIAN", "md5sums"), encoding="utf-8")}
         there = glob.glob(self.path("usr/bin/atoll*")) + glob.glob(self.path("usr/libexec/atoll/*"))
