@@ -91,6 +91,14 @@ class Disks(unittest.TestCase):
         do("post", "disks/directory", name="kept", device=self.disk)
         remove("DELETE", "disks/directory/kept", self.disk)
 
+    def test_a_removal_waits_for_a_short_reader_of_its_disk(self) -> None:
+        do("post", "disks/directory", name="read", device=self.disk)
+        script = 'exec 3<"$0"; echo; while mountpoint -q /mnt/pve/read; do sleep 0.1; done; sleep 2'
+        with subprocess.Popen(env.node.enter("timeout", "60", "sh", "-c", script, self.disk), stdout=subprocess.PIPE) as reader:
+            cast(Any, reader.stdout).readline()
+            do("delete", "disks/directory/read", **{"cleanup-disks": 1})
+        self.assertEqual(env.run("wipefs", self.disk).stdout, "")
+
     def test_the_group_of_a_storage_is_in_use(self) -> None:
         do("post", "disks/lvm", name="data", device=self.disk, add_storage=1)
         group, = (row for row in do("get", "disks/lvm")["children"] if row["name"] == "data")

@@ -197,17 +197,40 @@ void worker_disks_note(struct worker_disks *disks, const char *path, size_t part
         pb_disk_report_add_disks(disks->report, disks->arena, NULL, noted);
 }
 
-enum atl_code worker_disks_wipe_noted(struct worker_disks *disks, struct atl_error *err)
+static enum atl_code check_noted(struct worker_disks *disks, struct atl_error *err)
 {
-    if (disks->report->n_disks == 0)
-        return ATL_OK;
-    worker_disks_settle(disks);
     disks->groups = NULL;
     ATL_TRY(worker_disks_survey(disks, err));
     for (size_t i = 0; i < disks->report->n_disks; i++) {
         const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, worker_disk_path(disks->report->disks[i]));
         if (disk != NULL)
             ATL_TRY(worker_disk_check(disk, false, err));
+    }
+    return ATL_OK;
+}
+
+/* The status of a storage searches all disks for its pool once that is gone, so a user may pass quickly. */
+static enum atl_code wait_until_noted_are_free(struct worker_disks *disks, struct atl_error *err)
+{
+    struct atl_wait wait = atl_wait_begin(PROBE_TIMEOUT, 500 * ATL_MS);
+    for (;;) {
+        struct atl_error cause = {0};
+        const enum atl_code code = check_noted(disks, &cause);
+        if (code == ATL_OK)
+            return code;
+        if (code != ATL_E_CONFLICT || !atl_wait_pause(&wait))
+            return atl_fail_as(err, code, NULL, cause.text, cause.coding);
+    }
+}
+
+enum atl_code worker_disks_wipe_noted(struct worker_disks *disks, struct atl_error *err)
+{
+    if (disks->report->n_disks == 0)
+        return ATL_OK;
+    worker_disks_settle(disks);
+    ATL_TRY(wait_until_noted_are_free(disks, err));
+    for (size_t i = 0; i < disks->report->n_disks; i++) {
+        const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, worker_disk_path(disks->report->disks[i]));
         if (disk != NULL)
             ATL_TRY(wipe_disk(disks, disk, err));
     }
