@@ -29,7 +29,7 @@ enum { NODES_MAX = 128, ROUNDS = 20, FIRST_ID = 10000, IDLE_S = 30 };
 
 struct node {
     struct config_fixture f;
-    char name[8];
+    char name[24];
     char address[32];
     pid_t agent;
     struct atl_tree_cache *tree_cache; /* caches bench/ */
