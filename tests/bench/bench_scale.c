@@ -93,9 +93,11 @@ static void write_guests(struct atl_bus *bus, size_t node)
 
 static void make_caller_folders(const struct node *node)
 {
-    static const char *const folders[] = {"bus/config-store/config-store",  "bus/compute-agent",
-                                          "bus/compute-agent/events",       "bus/compute-agent/cli",
-                                          "bus/compute-agent/api-gateway",  "bus/compute-agent/config-store",
+    static const char *const folders[] = {"bus/compute-agent",
+                                          "bus/compute-agent/events",
+                                          "bus/compute-agent/cli",
+                                          "bus/compute-agent/api-gateway",
+                                          "bus/compute-agent/config-store",
                                           "bus/compute-agent/storage-agent"};
     for (size_t i = 0; i < ATL_COUNT(folders); i++) {
         ATL_FREE_AT_EXIT char *path = atl_format("%s/run/%s", node->f.dir, folders[i]);
