@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """volume_times.py NODE STORAGE TYPE PLACE: times the changes of a volume on this node against the type's own program.
 
-It also makes fifty linked clones at once. The API token is on standard input. PLACE is the folder, dataset or thin pool."""
+It also makes fifty linked clones at once, and deletes volumes into the bin.
+The API token is on standard input. PLACE is the folder, dataset or thin pool."""
 import concurrent.futures
 import os
 import ssl
@@ -53,6 +54,19 @@ class Node:
             self.client.wait(self.name, answer, POLL_S)
 
 
+def compare(title: str, ours: float, theirs: float) -> None:
+    report(f"{title}: Atoll", ours, "ms")
+    report(f"{title}: its program", theirs, "ms")
+    report(f"{title}: ratio", ours / theirs, "x", guarded=True)
+
+
+def time_bin_ms(node: Node, create: tuple[str, str], delete: tuple[str, str]) -> float:
+    node.client.call("PUT", "/cluster/options", bin=3)
+    for number in range(ROUNDS):
+        node.call(create[0], create[1].format(number))
+    return median(time_ms(node.call, delete[0], delete[1].format(number)) for number in range(ROUNDS))
+
+
 def main(name: str, storage: str, kind: str, place: str) -> int:
     token = sys.stdin.read().strip()
     node = Node(name, token)
@@ -63,17 +77,19 @@ def main(name: str, storage: str, kind: str, place: str) -> int:
                "snapshot": ("POST", f"qemu/{plain}/snapshot?snapname=snap{{}}"),
                "clone": ("POST", f"qemu/{template}/clone?newid={plain // 10 + 1}{{}}"),
                "delete": ("DELETE", f"storage/{storage}/content/{disk}")}
+    has_bin = node.client.offers("/cluster/bin")  # an older commit has none
+    if has_bin:
+        node.client.call("PUT", "/cluster/options", bin=0)
     for vmid in (plain, template):
         node.call("POST", f"qemu?vmid={vmid}&scsi0={storage}:0.015625")
     node.call("POST", f"qemu/{template}/template")
+    peer_ms = {}
     for change, (method, path) in changes.items():
         node.client.renew()
         pairs = [(time_ms(node.call, method, path.format(number)),
                   time_ms(shell, PEERS[kind][change].format(place, number, place.split("/")[0]))) for number in range(ROUNDS)]
-        ours, theirs = (median(times) for times in zip(*pairs))
-        report(f"{kind} {change}: Atoll", ours, "ms")
-        report(f"{kind} {change}: its program", theirs, "ms")
-        report(f"{kind} {change}: ratio", ours / theirs, "x", guarded=True)
+        ours, peer_ms[change] = (median(times) for times in zip(*pairs))
+        compare(f"{kind} {change}", ours, peer_ms[change])
     began = time.perf_counter()
     with concurrent.futures.ThreadPoolExecutor(CLONES) as pool:
         upids = list(pool.map(lambda vmid: Node(name, token).begin("POST", f"qemu/{template}/clone?newid={vmid}"), clones))
@@ -83,6 +99,8 @@ def main(name: str, storage: str, kind: str, place: str) -> int:
     report(f"{kind}: {CLONES} linked clones at once", time.perf_counter() - began, "s")
     owners = [row["vmid"] for row in node.begin("GET", f"storage/{storage}/content")]
     assert sorted(vmid for vmid in owners if vmid in clones) == list(clones), owners
+    if has_bin:  # last, because storage-agent watches a storage that holds entries
+        compare(f"{kind} delete into the bin", time_bin_ms(node, changes["create"], changes["delete"]), peer_ms["delete"])
     return 0
 
 
