@@ -133,6 +133,32 @@ static void a_gap_is_seen_and_filled_by_a_full_push(void **state)
     assert_string_equal(guest_row(100)->status, "unknown");
 }
 
+static void tick_often(void)
+{
+    for (int i = 0; i < 5; i++)
+        config_status_tick(status, 0);
+}
+
+static void a_status_that_came_before_its_file_is_asked_for_once(void **state)
+{
+    (void)state;
+    assert_true(push(1, 1, true, 100, 0));
+    set_guest_file("nodes/pve1/qemu-server/100.conf", "");
+    config_status_tick(status, 0);
+    assert_true(push(1, 2, false, 0, 0)); /* the status may be on its way */
+    tick_often();
+    assert_false(push(1, 3, false, 0, 0));
+    assert_true(push(1, 4, true, 0, 0));
+    tick_often();
+    assert_true(push(1, 5, false, 0, 0));
+
+    set_guest_file("nodes/pve1/qemu-server/101.conf", "");
+    assert_true(push(1, 6, false, 101, 0));
+    set_guest_file("nodes/pve1/qemu-server/101.conf", "name: web\n");
+    tick_often();
+    assert_true(push(1, 7, false, 0, 0));
+}
+
 static void silence_makes_everything_unknown(void **state)
 {
     (void)state;
@@ -329,6 +355,7 @@ int main(void)
         VIEW(a_resource_shows_its_ha_state),
         VIEW(a_guest_that_moves_is_the_other_nodes),
         VIEW(a_gap_is_seen_and_filled_by_a_full_push),
+        VIEW(a_status_that_came_before_its_file_is_asked_for_once),
         VIEW(silence_makes_everything_unknown),
         VIEW(only_an_unlocked_template_leaves_a_lost_node_by_itself),
         VIEW(a_lost_node_is_offline_until_it_is_back),

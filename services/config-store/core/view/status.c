@@ -115,7 +115,6 @@ static struct config_guest_row *insert_guest(struct config_status *status, uint3
     guest->vmid = vmid;
     pb_cluster_resources_row_set_vmid(&guest->row, vmid);
     (void)snprintf(guest->acl_path, sizeof guest->acl_path, "/vms/%u", vmid);
-    forget_state(&guest->row);
     status->guests[at] = guest;
     return guest;
 }
@@ -131,7 +130,7 @@ static void remove_guest(struct config_status *status, uint32_t vmid)
     status->guest_count--;
 }
 
-enum { DEFAULT_NAME_SIZE = 16 };
+enum { DEFAULT_NAME_SIZE = 16, FIRST_STATUS_TICKS = 3 };
 
 /* Clients rely on the name, which Proxmox VE gives to each guest. */
 static void write_default_name(const Atoll__Cluster__V1__ResourcesRow *row, char name[DEFAULT_NAME_SIZE])
@@ -199,8 +198,11 @@ void config_status_guest(struct config_status *status, const struct config_guest
     (void)snprintf(id, sizeof id, "%s/%u", type, guest->vmid);
     set_text(&row->id, id);
     set_text(&row->type, type);
-    if (row->node != NULL && strcmp(row->node, guest->node) != 0)
-        forget_state(row); /* it moved: the new node will report its state */
+    if (!atl_text_is(row->node, guest->node)) {
+        forget_state(row); /* its new node will report its state */
+        found->ticks_left = FIRST_STATUS_TICKS;
+        status->awaits_guests = true;
+    }
     set_text(&row->node, guest->node);
     read_config(row, text, guest->type == CONFIG_QEMU);
     read_addresses(found, text);
@@ -284,6 +286,7 @@ static void update_guest(struct config_status *status, const char *node,
     if (found == NULL || strcmp(found->row.node, node) != 0 || strcmp(found->row.type, from->type) != 0)
         return; /* the tree decides which node owns a guest */
     Atoll__Cluster__V1__ResourcesRow *row = &found->row;
+    found->ticks_left = 0;
     set_text(&row->status, from->status != NULL && from->status[0] != '\0' ? from->status : "unknown");
     if (from->qmpstatus != NULL && strcmp(from->qmpstatus, "io-error") == 0)
         set_text(&row->status, from->qmpstatus); /* monitoring must not take this guest for healthy */
@@ -539,6 +542,7 @@ bool config_status_push(struct config_status *status, const char *service,
     if (sender->stale && !(push->has_full && push->full))
         return false;
     if (push->has_full && push->full) {
+        sender->owes_guest = false;
         forget_sender(status, sender);
         config_status_set_warnings(sender, push);
         config_status_set_networks(sender, push);
@@ -562,11 +566,35 @@ bool config_status_push(struct config_status *status, const char *service,
         remove_storage(status, push->node, push->gone_storage[i]);
     for (size_t i = 0; i < push->n_task; i++)
         config_status_update_task(status, push->task[i]);
-    return true;
+    return !sender->owes_guest;
+}
+
+static void ask_for_guests(struct config_status *status, const char *node)
+{
+    for (size_t i = 0; i < status->sender_count; i++) {
+        struct config_sender *sender = &status->senders[i];
+        if (strcmp(sender->node, node) == 0 && strcmp(sender->service, "compute-agent") == 0)
+            sender->owes_guest = true;
+    }
+}
+
+/* If the tree lags, a status comes before its guest's file and is dropped. The agent sends only changes. */
+static void look_for_missed_guests(struct config_status *status)
+{
+    if (!status->awaits_guests)
+        return;
+    status->awaits_guests = false;
+    for (size_t i = 0; i < status->guest_count; i++) {
+        struct config_guest_row *guest = status->guests[i];
+        if (guest->ticks_left > 0 && --guest->ticks_left == 0)
+            ask_for_guests(status, guest->row.node);
+        status->awaits_guests |= guest->ticks_left > 0;
+    }
 }
 
 void config_status_tick(struct config_status *status, atl_ns now)
 {
+    look_for_missed_guests(status);
     for (size_t i = 0; i < status->sender_count; i++) {
         struct config_sender *sender = &status->senders[i];
         if (sender->stale || now - sender->pushed_at < CONFIG_STATUS_STALE)

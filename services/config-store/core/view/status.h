@@ -24,6 +24,7 @@ struct config_guest_row {
     struct config_figures metrics;
     char *fixed_ip; /* from its file; the row has it unless the agent reports addresses */
     bool reports_ip;
+    uint8_t ticks_left; /* for the first status after its file came to a node; 0: none is awaited */
     char *notes;        /* NULL: none */
     char *folded_notes; /* the same in small letters */
 };
@@ -93,8 +94,8 @@ void config_status_member(struct config_status *status, const char *node, bool o
 void config_status_maintenance(struct config_status *status, const char *node, bool is_on);
 
 /*
- * Applies an agent's push. service: the sender's name on the bus. Returns false if an earlier push is
- * missing; the sender must then send a full push.
+ * Applies an agent's push. service: the sender's name on the bus. Returns false if an earlier push or the
+ * status of a guest is missing; the sender must then send a full push.
  */
 bool config_status_push(struct config_status *status, const char *service,
                         const Atoll__Store__V1__PushRequest *push, atl_ns now);

@@ -20,6 +20,7 @@ struct config_sender {
     uint64_t sequence; /* 0: no push yet */
     atl_ns pushed_at;
     bool stale;
+    bool owes_guest;
     struct config_agent_warning *warnings;
     size_t warning_count;
     struct config_network *networks;
@@ -30,6 +31,7 @@ struct config_status {
     struct config_guest_row **guests;
     size_t guest_count;
     size_t guest_capacity;
+    bool awaits_guests; /* a row may have ticks left */
     struct config_storage_row **storages;
     size_t storage_count;
     size_t storage_capacity;
