@@ -163,8 +163,8 @@ uint32_t atl_upid_guest(const struct atl_upid *upid)
 
 bool atl_upid_has_id(const struct atl_upid *upid, const char *id)
 {
-    const size_t length = subject_length(upid);
-    return strcmp(upid->id, id) == 0 || (strncmp(upid->id, id, length) == 0 && id[length] == '\0');
+    const char *rest = atl_text_after(upid->id, id);
+    return rest != NULL && (*rest == '\0' || rest == upid->id + subject_length(upid));
 }
 
 static bool in_list(const char *list, const char *word)
