@@ -152,7 +152,11 @@ class Groups(Case):
     def test_a_group_grows_and_shrinks(self) -> None:
         self.add("thick", type="lvm", vgname="pve")
         size = do("get", "storage/thick/status")["total"]
+        do("post", "storage/local-lvm/content", vmid=202, filename="vm-202-disk-0", size="8M")
         shell(f"vgextend pve {SPARE_DISK}")
+        do("post", "storage/local-lvm/content", vmid=202, filename="vm-202-disk-1", size="8M")  # with the last check
+        for number in range(2):
+            do("delete", f"storage/local-lvm/content/local-lvm:vm-202-disk-{number}", **{"for-good": 1})
         do("post", "storage/thick/content", vmid=200, filename="vm-200-disk-0", size="8G")
         do("delete", "storage/thick/content/thick:vm-200-disk-0", **{"for-good": 1})
         shell(f"vgreduce pve {SPARE_DISK}; pvremove {SPARE_DISK}")

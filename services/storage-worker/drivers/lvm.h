@@ -14,7 +14,10 @@
 ATL_MUST_CHECK enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
                                             char **ret_output, struct atl_error *err);
 #define WORKER_LVM(call, err, ...) worker_lvm_run(call, (const char *const[]){__VA_ARGS__, NULL}, NULL, err)
-/* The same for any group. These two need no setting. */
+/* The same for an lvcreate that may be the first command of a request. */
+ATL_MUST_CHECK enum atl_code worker_lvm_create(struct worker_call *call, const char *const *words,
+                                               struct atl_error *err);
+/* Runs `lvm` for any group. These two need no setting. */
 ATL_MUST_CHECK enum atl_code worker_lvm_run_in(struct worker_call *call, const char *group,
                                                const char *const *words, char **ret_output,
                                                struct atl_error *err);

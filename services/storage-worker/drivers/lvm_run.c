@@ -11,6 +11,7 @@
 #include "io/fs.h"
 #include "io/wait.h"
 #include "pure/foreign.h"
+#include "pure/text.h"
 
 enum { LVM_FILE_MAX_BYTES = 1 << 20 };
 
@@ -18,6 +19,12 @@ enum { LVM_FILE_MAX_BYTES = 1 << 20 };
 #define CHANGE_TIMEOUT (10 * ATL_MINUTE)
 /* The commands of a request share one check of the devices for this time. */
 #define CHECK_LIFE (5 * ATL_SECOND)
+
+/* The last check of this process. It may serve several requests. */
+static struct {
+    char group[128];
+    atl_ns ends_at;
+} last_check;
 
 static char *read_or_empty(const struct worker_call *call, const char *path)
 {
@@ -167,6 +174,13 @@ enum atl_code worker_lvm_run_in(struct worker_call *call, const char *group, con
     return worker_lvm_run_on(call, devices, words, ret_output, err);
 }
 
+static void note_check(struct worker_call *call)
+{
+    call->group_checked_at = atl_clock_monotonic();
+    const bool fits = atl_copy(last_check.group, sizeof last_check.group, call->settings->vgname);
+    last_check.ends_at = fits ? call->group_checked_at + CHECK_LIFE : 0;
+}
+
 enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words, char **ret_output,
                              struct atl_error *err)
 {
@@ -174,9 +188,26 @@ enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
         return ATL_E_INVALID;
     if (call->group_devices == NULL || atl_clock_monotonic() - call->group_checked_at > CHECK_LIFE) {
         ATL_TRY(find_devices(call, call->settings->vgname, false, &call->group_devices, err));
-        call->group_checked_at = atl_clock_monotonic();
+        note_check(call);
     }
     return worker_lvm_run_on(call, call->group_devices, words, ret_output, err);
+}
+
+/* lvcreate refuses a group that has grown, so the check of an earlier request is enough. */
+enum atl_code worker_lvm_create(struct worker_call *call, const char *const *words, struct atl_error *err)
+{
+    if (call->group_devices != NULL || atl_clock_monotonic() >= last_check.ends_at ||
+        !atl_text_is(last_check.group, call->settings->vgname))
+        return worker_lvm_run(call, words, NULL, err);
+    const struct worker_members known = recall_members(call, last_check.group);
+    if (!all_answer(call, &known))
+        return worker_lvm_run(call, words, NULL, err);
+    const enum atl_code code = worker_lvm_run_on(call, known.devices, words, NULL, err);
+    if (code == ATL_OK)
+        return ATL_OK;
+    ATL_TRY(find_devices(call, last_check.group, false, &call->group_devices, err));
+    note_check(call);
+    return atl_text_is(call->group_devices, known.devices) ? code : worker_lvm_run(call, words, NULL, err);
 }
 
 /* Most requests begin with this report. If it confirms the remembered devices, they need no other check. */
@@ -196,6 +227,6 @@ enum atl_code worker_lvm_report_volumes(struct worker_call *call, char **ret_rep
         call->group_devices = known.devices;
     else /* a group without volumes has no row */
         ATL_TRY(find_devices(call, group, !has_report, &call->group_devices, err));
-    call->group_checked_at = atl_clock_monotonic();
+    note_check(call);
     return is_confirmed ? ATL_OK : worker_lvm_run_on(call, call->group_devices, words, ret_report, err);
 }

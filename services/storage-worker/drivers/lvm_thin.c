@@ -74,8 +74,11 @@ static enum atl_code derive(struct worker_call *call, const char *origin, const 
 
 static enum atl_code create_empty(struct worker_call *call, const char *name, struct atl_error *err)
 {
-    return WORKER_LVM(call, err, "lvcreate", "--yes", "--virtualsize", worker_lvm_size(call), "--name", name,
-                      "--thinpool", worker_lvm_full_name(call, call->settings->thinpool));
+    const char *pool = worker_lvm_full_name(call, call->settings->thinpool);
+    const char *const words[] = {"lvcreate", "--yes", "--virtualsize", worker_lvm_size(call),
+                                 "--name",   name,    "--thinpool",    pool,
+                                 NULL};
+    return worker_lvm_create(call, words, err);
 }
 
 /* --- Unpacked templates are only a cache. A container's volume does not depend on the one that it began as.
