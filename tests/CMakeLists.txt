@@ -129,7 +129,7 @@ atl_script_test(lab lab_debian13 machines/test_lab_debian13.py 2400 ALONE)
 atl_script_test(lab lab_empty machines/test_lab_empty.py 5400 ALONE)
 atl_script_test(lab lab_ha machines/test_lab_ha.py 3600 ALONE)
 atl_script_test(lab lab_watchdogs machines/test_lab_watchdogs.py 3600 ALONE)
-atl_script_test(lab lab_faults machines/test_lab_faults.py 3000)
+atl_script_test(lab lab_faults machines/test_lab_faults.py 3000 ALONE) # the tests of the installer also build in build/debian13
 atl_script_test(lab lab_image_node machines/test_lab_image_node.py 7200 Node)
 atl_script_test(lab lab_hardware machines/test_lab_hardware.py 1800)
 atl_script_test(lab lab_install_cluster machines/test_lab_installer.py 7200 Cluster ALONE)
