@@ -335,6 +335,16 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
     return text != NULL ? compute_ct_option(text, name, arena) : NULL;
 }
 
+uint32_t compute_max_workers(const struct compute_agent *compute)
+{
+    enum { WORKERS_DEFAULT = 4 };
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const unsigned long workers = strtoul(compute_datacenter(compute, "max_workers", &arena) ?: "", NULL, 10);
+    if (workers == 0)
+        return WORKERS_DEFAULT;
+    return workers < COMPUTE_WORKERS_MAX ? (uint32_t)workers : COMPUTE_WORKERS_MAX;
+}
+
 bool compute_task_succeeded(const struct atl_task_info *info)
 {
     return atl_outcome_is_success(info->outcome);

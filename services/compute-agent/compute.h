@@ -156,6 +156,10 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
 /* Returns the text of datacenter.cfg, borrowed until the tree cache changes, or NULL. */
 const char *compute_datacenter_text(const struct compute_agent *compute);
 
+enum { COMPUTE_WORKERS_MAX = 64 };
+/* Returns how many guests this node starts, stops or migrates at once: the option `max_workers`. */
+uint32_t compute_max_workers(const struct compute_agent *compute);
+
 /* Returns the settings of this node. They are empty if the file is missing or unreadable. */
 const Atoll__Node__V1__NodeConfig *compute_node_config(const struct compute_agent *compute,
                                                        struct atl_arena *arena);
@@ -206,6 +210,8 @@ struct compute_module {
     size_t (*boot_guests)(void *self, struct compute_boot_guest *guests, size_t capacity, bool *ret_known);
     /* Starts a task that starts the guest, as root@pam. */
     void (*boot_start)(void *self, uint32_t vmid);
+    /* True while such a start has no task yet. Optional. */
+    bool (*boot_is_preparing)(const void *self, uint32_t vmid);
     /* Worker functions by task type ("qmstart"). A worker gets the options that it needs in its spec. */
     const struct atl_task_type *tasks;
     size_t task_count;

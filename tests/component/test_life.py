@@ -5,12 +5,13 @@ import os
 import re
 import time
 import unittest
+from pathlib import Path
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
 from support.paths import binary
 from support.rest import ADMIN, ApiError, Rest, TaskError
-from support.wait import wait_for_api
+from support.wait import wait_for, wait_for_api
 
 UPID = re.compile(r"^UPID:([a-zA-Z0-9]([a-zA-Z0-9\-]*[a-zA-Z0-9])?):([0-9A-Fa-f]{8}):([0-9A-Fa-f]{8,9}):([0-9A-Fa-f]{8}):"
                   r"([^:\s/]+):([^:\s/]*):([^:\s/]+):$")
@@ -258,6 +259,26 @@ class Life(unittest.TestCase):
         self.do("POST", self.env.path("lxc", 170, "status", "stop"))
         for vmid in (170, 171):
             self.do("DELETE", self.env.path("lxc", vmid))
+
+    def test_no_more_guests_start_at_once_than_the_cluster_allows(self) -> None:
+        calls, hook = Path(self.env.node.state_dir, "hook-calls"), Path(self.env.node.state_dir, "local/snippets/slow")
+        hook.parent.mkdir(exist_ok=True)
+        hook.write_text(f'#!/bin/sh\ncase $2 in *start) echo "$@" >>{calls}; sleep 0.5;; esac\n', encoding="ascii")
+        hook.chmod(0o755)
+        self.env.rest.put("/cluster/options", max_workers=1)
+        self.addCleanup(self.env.rest.put, "/cluster/options", delete="max_workers")
+        kinds = {172: "lxc", 173: "qemu", 174: "lxc"}
+        for vmid, kind in kinds.items():
+            make = self.env.make_ct if kind == "lxc" else self.env.make_vm
+            make(vmid, start=False, onboot=1, hookscript="local:snippets/slow")
+            self.addCleanup(self.do, "DELETE", self.env.path(kind, vmid))
+            self.addCleanup(self.do, "POST", self.env.path(kind, vmid, "status", "stop"))
+        self.env.node.down()
+        self.env.node.up()
+        self.env.node.wait_ready(60)
+        expected = [f"{vmid} {phase}" for vmid in kinds for phase in ("pre-start", "post-start")]
+        wait_for("all starts", 50, lambda: calls.exists() and calls.read_text(encoding="ascii").count("\n") == len(expected))
+        self.assertEqual(calls.read_text(encoding="ascii").splitlines(), expected)
 
     def test_answers_of_a_login(self):
         rest = Rest(self.env.node.url, self.env.ca)

@@ -520,6 +520,20 @@ class StartWithNode(OneNode):
         self.node.api("set", "/storage/late", delete="is_mountpoint")
         wait_for("7311 runs", 20, lambda: self.state(7311) == "running")
 
+    def test_stopping_all_guests_cancels_the_starts_that_wait(self) -> None:
+        boot_id = os.path.join(self.node.state, "compute-agent", "boot-id")
+        wait_for("the agent's own start with the node", 20, lambda: os.path.exists(boot_id))
+        for vmid, startup in ((7321, "order=5,up=5"), (7322, "order=6"), (7323, "order=7")):
+            self.create(vmid, memory=128, onboot=1, startup=startup)
+            self.addCleanup(self.node.api, "set", self.node.guest(vmid, "/config"), onboot=0)
+        self.node.kill("compute-agent", signal.SIGTERM)
+        os.unlink(boot_id)
+        self.node.start_compute()
+        wait_for("7321 runs", 20, lambda: self.state(7321) == "running")
+        self.node.do("create", f"/nodes/{NODE}/stopall", vms="7322")
+        wait_for("7323 runs", 20, lambda: self.state(7323) == "running")
+        self.assertEqual(self.node.api("get", f"/nodes/{NODE}/tasks", typefilter="qmstart", vmid=7322, source="all"), [])
+
     def test_onboot_guests_start_once_in_their_order(self):
         boot_id = os.path.join(self.node.state, "compute-agent", "boot-id")
         wait_for("the agent's own start with the node", 20, lambda: os.path.exists(boot_id))

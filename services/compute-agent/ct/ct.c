@@ -440,6 +440,11 @@ static void module_boot_start(void *self, uint32_t vmid)
     compute_ct_prepare_internal_start(self, vmid);
 }
 
+static bool module_boot_is_preparing(const void *self, uint32_t vmid)
+{
+    return compute_ct_is_preparing(self, vmid);
+}
+
 /* A small separate program runs the start task, because it loads faster than the agent. */
 static const char *module_program(const char *type, void *self)
 {
@@ -650,6 +655,7 @@ const struct compute_module compute_ct_module = {
     .each_state = report_states,
     .boot_guests = module_boot_guests,
     .boot_start = module_boot_start,
+    .boot_is_preparing = module_boot_is_preparing,
     .tasks = compute_ct_tasks,
     .task_count = COMPUTE_CT_TASKS,
     .task_changed = module_task_changed,

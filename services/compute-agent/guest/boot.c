@@ -1,6 +1,8 @@
 /*
  * Starts the guests with `onboot` once after the host has booted. Each round starts those whose storages are
  * active, in their order, because Ceph or a file server may need longer than this node.
+ * Only a few start at once: LVM activates one volume after the other, so the last calls would miss their
+ * deadline.
  */
 #include "guest/boot.h"
 
@@ -17,6 +19,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "core/guest/startup.h"
+#include "guest/guest.h"
 #include "guest/ha.h"
 #include "io/fs.h"
 #include "io/log.h"
@@ -26,10 +29,18 @@
 enum { GUESTS_MAX = 4096, BOOT_ID_MAX = 64, DELAY_MAX_S = 300 };
 #define STORAGE_TIMEOUT (15 * ATL_MINUTE)
 #define STORAGE_PERIOD  (3 * ATL_SECOND)
+#define START_TIMEOUT   ATL_MINUTE /* a start that hangs holds its place so long */
+#define START_PERIOD    (100 * ATL_MS)
 
 struct boot_start {
     size_t module;
     uint32_t vmid;
+    bool is_cancelled;
+};
+
+struct active_start {
+    struct boot_start guest;
+    atl_ns deadline;
 };
 
 struct compute_boot {
@@ -42,6 +53,7 @@ struct compute_boot {
     char boot_id[BOOT_ID_MAX];
     struct compute_startup *order; /* guests to start, sorted */
     struct boot_start *starts;     /* module of each guest */
+    size_t start_count;
     size_t count;
     size_t next;
     size_t deferred; /* this round has put so many guests back, at the start of `order` */
@@ -50,6 +62,8 @@ struct compute_boot {
     struct atl_arena arena;   /* of this round */
     struct atl_list inactive; /* storages */
     atl_ns storages_deadline;
+    struct active_start active[COMPUTE_WORKERS_MAX];
+    size_t active_count;
 };
 
 static void read_line(const char *path, char *text, size_t size)
@@ -145,7 +159,7 @@ static bool collect_guests(struct compute_boot *boot)
     compute_startup_sort(order, count);
     boot->order = order;
     boot->starts = starts;
-    boot->count = count;
+    boot->start_count = boot->count = count;
     return true;
 }
 
@@ -187,21 +201,50 @@ static bool lacks_storage(const struct compute_boot *boot, const struct boot_sta
     return false;
 }
 
+static bool holds_place(const struct compute_agent *compute, const struct active_start *start)
+{
+    const struct compute_module *module = compute->modules[start->guest.module];
+    if (atl_clock_monotonic() >= start->deadline)
+        return false;
+    if (module->boot_is_preparing != NULL &&
+        module->boot_is_preparing(compute->module_states[start->guest.module], start->guest.vmid))
+        return true;
+    return compute_guest_has_active_task(compute, start->guest.vmid);
+}
+
+/* Forgets the starts that have ended. Returns whether another may begin. */
+static bool make_room(struct compute_boot *boot)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < boot->active_count; i++)
+        if (holds_place(boot->compute, &boot->active[i]))
+            boot->active[kept++] = boot->active[i];
+    boot->active_count = kept;
+    return kept < compute_max_workers(boot->compute);
+}
+
 /* Returns false if the guest must wait. */
 static bool start_guest(struct compute_boot *boot, uint32_t vmid)
 {
     const struct boot_start *start = boot->starts;
     while (start->vmid != vmid)
         start++;
+    if (start->is_cancelled)
+        return true;
     if (lacks_storage(boot, start))
         return false;
     boot->compute->modules[start->module]->boot_start(boot->compute->module_states[start->module], vmid);
+    boot->active[boot->active_count++] = (struct active_start){*start, atl_clock_monotonic() + START_TIMEOUT};
     return true;
 }
 
 static void continue_round(struct compute_boot *boot)
 {
     while (boot->next < boot->count) {
+        if (!make_room(boot)) {
+            boot_wait(boot, START_PERIOD);
+            return;
+        }
         const struct compute_startup guest = boot->order[boot->next++];
         if (!start_guest(boot, guest.vmid)) {
             boot->order[boot->deferred++] = guest;
@@ -265,6 +308,13 @@ struct compute_boot *compute_boot_open(struct compute_agent *compute)
         return boot; /* the agent restarted, not the host */
     boot_wait(boot, 200 * ATL_MS);
     return boot;
+}
+
+void compute_boot_cancel(struct compute_boot *boot, uint32_t vmid)
+{
+    for (size_t i = 0; i < boot->start_count; i++)
+        if (boot->starts[i].vmid == vmid)
+            boot->starts[i].is_cancelled = true;
 }
 
 void compute_boot_close(struct compute_boot **boot_pointer)

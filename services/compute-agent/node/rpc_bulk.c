@@ -13,10 +13,9 @@
 #include "core/ct/update.h"
 #include "core/guest/startup.h"
 #include "core/vm/config.h"
+#include "guest/boot.h"
 #include "guest/ha.h"
 #include "pure/drain.h"
-
-enum { WORKERS_DEFAULT = 4, WORKERS_MAX = 64 };
 
 struct selected_guest {
     const Atoll__Store__V1__GuestStatus *row;
@@ -190,10 +189,7 @@ static void selection_init(struct selection *selection, struct atl_request *requ
     selection->spec = pb_node_all_spec();
     selection->spec.node = atl_arena_strdup(selection->arena, compute->options.node);
     selection->spec.verb = atl_arena_strdup(selection->arena, verb);
-    const char *workers = compute_datacenter(compute, "max_workers", selection->arena);
-    unsigned long requested = workers != NULL ? strtoul(workers, NULL, 10) : 0;
-    selection->spec.workers =
-        requested > 0 && requested <= WORKERS_MAX ? (uint32_t)requested : WORKERS_DEFAULT;
+    selection->spec.workers = compute_max_workers(compute);
 }
 
 static void start_task(struct selection *selection)
@@ -290,6 +286,8 @@ void compute_node_stop_all(struct compute_agent *compute, struct atl_request *re
         selection->spec.workers = in->max_workers;
     if (!select_for_power(selection, in->node, in->vms))
         return;
+    for (size_t i = 0; i < selection->count; i++) /* the host may be shutting down soon after its boot */
+        compute_boot_cancel(compute->boot, selection->guests[i].row->vmid);
     pb_node_all_spec_set_force_stop(&selection->spec, !in->has_force_stop || in->force_stop);
     pb_node_all_spec_set_timeout_s(&selection->spec, in->has_timeout ? in->timeout : COMPUTE_DOWN_DEFAULT_S);
     const struct compute_startup *list = sort_by_startup(selection, is_running, &remaining);

@@ -18,7 +18,7 @@
 #include "task/undone.h"
 #include "task/wait.h"
 
-enum { WORKERS_MAX = 64, MISSED_POLLS_MAX = 40 };
+enum { MISSED_POLLS_MAX = 40 };
 static const atl_ns poll_period = 250 * ATL_MS;
 
 struct child {
@@ -32,7 +32,7 @@ struct bulk {
     const Atoll__Node__V1__AllSpec *spec;
     struct atl_arena arena;
     struct atl_task_reader *reader;
-    struct child children[WORKERS_MAX];
+    struct child children[COMPUTE_WORKERS_MAX];
     size_t next; /* first item that has not begun */
     size_t running;
     size_t done;
@@ -251,7 +251,7 @@ static void poll_child(struct bulk *bulk, struct child *child)
 static void start_children(struct bulk *bulk)
 {
     const Atoll__Node__V1__AllSpec *spec = bulk->spec;
-    for (size_t i = 0; i < spec->workers && i < WORKERS_MAX && bulk->next < spec->n_item; i++) {
+    for (size_t i = 0; i < spec->workers && i < COMPUTE_WORKERS_MAX && bulk->next < spec->n_item; i++) {
         const Atoll__Node__V1__AllItem *item = spec->item[bulk->next];
         bool other_group = bulk->next > 0 && spec->item[bulk->next - 1]->group != item->group;
         if (bulk->children[i].item != NULL)
@@ -268,7 +268,7 @@ static void start_children(struct bulk *bulk)
 
 static void stop_children(struct bulk *bulk)
 {
-    for (size_t i = 0; i < WORKERS_MAX; i++) {
+    for (size_t i = 0; i < COMPUTE_WORKERS_MAX; i++) {
         struct atl_error error = {0};
         if (bulk->children[i].item != NULL && stop_child(bulk, &bulk->children[i], &error) != ATL_OK)
             atl_task_log(bulk->task, "cannot stop %s: %s", bulk->children[i].upid, error.text);
@@ -293,7 +293,7 @@ static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
             start_children(bulk);
         if (bulk->running > 0)
             (void)atl_wait_pause(&wait);
-        for (size_t i = 0; i < WORKERS_MAX; i++)
+        for (size_t i = 0; i < COMPUTE_WORKERS_MAX; i++)
             if (bulk->children[i].item != NULL)
                 poll_child(bulk, &bulk->children[i]);
     }
