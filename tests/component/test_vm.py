@@ -534,6 +534,23 @@ class StartWithNode(OneNode):
         wait_for("7323 runs", 20, lambda: self.state(7323) == "running")
         self.assertEqual(self.node.api("get", f"/nodes/{NODE}/tasks", typefilter="qmstart", vmid=7322, source="all"), [])
 
+    def test_a_restarted_agent_starts_only_the_guests_that_still_wait(self) -> None:
+        boot_id = os.path.join(self.node.state, "compute-agent", "boot-id")
+        wait_for("the agent's own start with the node", 20, lambda: os.path.exists(boot_id))
+        for vmid, startup in ((7331, "order=5,up=300"), (7332, "order=6"), (7333, "order=7")):
+            self.create(vmid, memory=128, onboot=1, startup=startup)
+            self.addCleanup(self.node.api, "set", self.node.guest(vmid, "/config"), onboot=0)
+        self.node.kill("compute-agent", signal.SIGTERM)
+        os.unlink(boot_id)
+        self.node.start_compute()
+        wait_for("7331 runs", 20, lambda: self.state(7331) == "running")
+        self.node.do("create", f"/nodes/{NODE}/stopall", vms="7332")
+        self.command(7331, "stop")
+        self.node.kill("compute-agent")
+        self.node.start_compute()
+        wait_for("7333 runs", 20, lambda: self.state(7333) == "running")
+        self.assertEqual([self.state(7331), self.state(7332)], ["stopped", "stopped"])
+
     def test_onboot_guests_start_once_in_their_order(self):
         boot_id = os.path.join(self.node.state, "compute-agent", "boot-id")
         wait_for("the agent's own start with the node", 20, lambda: os.path.exists(boot_id))
@@ -547,7 +564,7 @@ class StartWithNode(OneNode):
             wait_for(f"{vmid} runs", 20, lambda v=vmid: self.state(v) == "running")
         self.assertEqual(self.state(7304), "stopped")
         started = [row["id"] for row in self.node.api("get", f"/nodes/{NODE}/tasks", typefilter="qmstart")]
-        self.assertEqual(started[-1], "7302")
+        self.assertEqual([vmid for vmid in started if vmid.startswith("730")][-1], "7302")
         self.command(7301, "stop")
         self.node.kill("compute-agent")
         self.node.start_compute()

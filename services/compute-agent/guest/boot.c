@@ -3,11 +3,13 @@
  * active, in their order, because Ceph or a file server may need longer than this node.
  * Only a few start at once: LVM activates one volume after the other, so the last calls would miss their
  * deadline.
+ *
+ * The file `boot-id` has the id of the boot, and then a line with each guest that still waits. A restarted
+ * agent starts only those, because a user may have stopped the others.
  */
 #include "guest/boot.h"
 
-#include <errno.h>
-#include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +29,7 @@
 #include "tree/cache_text.h"
 
 enum { GUESTS_MAX = 4096, BOOT_ID_MAX = 64, DELAY_MAX_S = 300 };
+enum { PROGRESS_BYTES_MAX = BOOT_ID_MAX + GUESTS_MAX * sizeof "999999999" };
 #define STORAGE_TIMEOUT (15 * ATL_MINUTE)
 #define STORAGE_PERIOD  (3 * ATL_SECOND)
 #define START_TIMEOUT   ATL_MINUTE /* a start that hangs holds its place so long */
@@ -35,7 +38,7 @@ enum { GUESTS_MAX = 4096, BOOT_ID_MAX = 64, DELAY_MAX_S = 300 };
 struct boot_start {
     size_t module;
     uint32_t vmid;
-    bool is_cancelled;
+    bool is_waiting;
 };
 
 struct active_start {
@@ -49,6 +52,7 @@ struct compute_boot {
     struct atl_call *call;
     bool has_quorum;
     bool wait_logged;
+    bool is_resumed;             /* an earlier agent began these starts */
     struct atl_revision current; /* tree revision when the quorum was confirmed */
     char boot_id[BOOT_ID_MAX];
     struct compute_startup *order; /* guests to start, sorted */
@@ -77,17 +81,54 @@ static void boot_id_path(const struct compute_agent *compute, char *path, size_t
     (void)snprintf(path, size, "%s/compute-agent/boot-id", compute->options.state_dir);
 }
 
-/* Saved before the first start, so that a restarted agent does not start guests that a user stopped. */
-static void save_boot_id(const struct compute_boot *boot)
+static void save_progress(const struct compute_boot *boot)
 {
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    atl_buf_printf(&text, "%s\n", boot->boot_id);
+    for (size_t i = 0; i < boot->start_count; i++)
+        if (boot->starts[i].is_waiting)
+            atl_buf_printf(&text, "%" PRIu32 "\n", boot->starts[i].vmid);
+
     char path[4096];
     (void)snprintf(path, sizeof path, "%s/compute-agent", boot->compute->options.state_dir);
     (void)mkdir(path, 0750); /* it may exist */
     boot_id_path(boot->compute, path, sizeof path);
-    const struct atl_fs_write_options options = {.open_flags = O_CREAT | O_TRUNC, .mode = 0640};
-    if (atl_fs_write(path, boot->boot_id, strlen(boot->boot_id), &options, NULL) != ATL_OK)
-        atl_log(ATL_WARNING, "boot-id-not-written",
-                "cannot write '%s': %s; guests with onboot may start again", path, strerror(errno));
+    struct atl_error error = {0};
+    const struct atl_fs_replace_options options = {.mode = 0640};
+    if (atl_fs_replace(path, text.data, text.length, &options, &error) != ATL_OK)
+        atl_log(ATL_WARNING, "boot-id-not-written", "%s; guests with onboot may start again", error.text);
+}
+
+/* Returns false if the file is missing or from an earlier boot. */
+static bool load_progress(struct compute_boot *boot)
+{
+    char path[4096];
+    boot_id_path(boot->compute, path, sizeof path);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    char *text = atl_arena_alloc(&arena, PROGRESS_BYTES_MAX);
+    (void)atl_fs_read_text(path, text, PROGRESS_BYTES_MAX, NULL, NULL);
+    if (strcmp(strsep(&text, "\n"), boot->boot_id) != 0)
+        return false;
+    boot->starts = atl_alloc0(GUESTS_MAX * sizeof *boot->starts);
+    while (text != NULL && text[0] != '\0' && boot->start_count < GUESTS_MAX) {
+        const uint32_t vmid = (uint32_t)strtoul(strsep(&text, "\n"), NULL, 10);
+        boot->starts[boot->start_count++] = (struct boot_start){.vmid = vmid, .is_waiting = true};
+    }
+    return true;
+}
+
+static struct boot_start *find_waiting(const struct compute_boot *boot, uint32_t vmid)
+{
+    for (size_t i = 0; i < boot->start_count; i++)
+        if (boot->starts[i].vmid == vmid && boot->starts[i].is_waiting)
+            return &boot->starts[i];
+    return NULL;
+}
+
+static void end_wait(const struct compute_boot *boot, struct boot_start *start)
+{
+    start->is_waiting = false;
+    save_progress(boot);
 }
 
 static void boot_step(void *user);
@@ -144,10 +185,11 @@ static bool collect_guests(struct compute_boot *boot)
         for (size_t k = 0; known && k < got; k++) {
             bool managed =
                 compute_ha_managed(boot->compute, compute_guest_kind_from_text(module->name), guests[k].vmid);
-            if (guests[k].running || managed)
+            if (guests[k].running || managed ||
+                (boot->is_resumed && find_waiting(boot, guests[k].vmid) == NULL))
                 continue;
             compute_startup_parse(guests[k].startup, guests[k].vmid, &order[count]);
-            starts[count++] = (struct boot_start){.module = i, .vmid = guests[k].vmid};
+            starts[count++] = (struct boot_start){.module = i, .vmid = guests[k].vmid, .is_waiting = true};
         }
     }
     free(guests);
@@ -158,6 +200,7 @@ static bool collect_guests(struct compute_boot *boot)
     }
     compute_startup_sort(order, count);
     boot->order = order;
+    free(boot->starts);
     boot->starts = starts;
     boot->start_count = boot->count = count;
     return true;
@@ -226,13 +269,12 @@ static bool make_room(struct compute_boot *boot)
 /* Returns false if the guest must wait. */
 static bool start_guest(struct compute_boot *boot, uint32_t vmid)
 {
-    const struct boot_start *start = boot->starts;
-    while (start->vmid != vmid)
-        start++;
-    if (start->is_cancelled)
+    struct boot_start *start = find_waiting(boot, vmid);
+    if (start == NULL) /* cancelled */
         return true;
     if (lacks_storage(boot, start))
         return false;
+    end_wait(boot, start);
     boot->compute->modules[start->module]->boot_start(boot->compute->module_states[start->module], vmid);
     boot->active[boot->active_count++] = (struct active_start){*start, atl_clock_monotonic() + START_TIMEOUT};
     return true;
@@ -283,7 +325,7 @@ static void boot_step(void *user)
             boot_wait(boot, 500 * ATL_MS);
             return;
         }
-        save_boot_id(boot);
+        save_progress(boot);
         boot->storages_deadline = atl_clock_monotonic() + STORAGE_TIMEOUT;
         atl_log(ATL_NOTICE, "boot-guests", "the host has booted: starting %zu guests", boot->count);
         boot_wait(boot, read_boot_delay(boot->compute));
@@ -298,23 +340,22 @@ static void boot_step(void *user)
 struct compute_boot *compute_boot_open(struct compute_agent *compute)
 {
     struct compute_boot *boot = atl_new0(struct compute_boot);
-    char path[4096];
-    char last[BOOT_ID_MAX];
     boot->compute = compute;
-    boot_id_path(compute, path, sizeof path);
     read_line("/proc/sys/kernel/random/boot_id", boot->boot_id, sizeof boot->boot_id);
-    read_line(path, last, sizeof last);
-    if (boot->boot_id[0] == '\0' || strcmp(boot->boot_id, last) == 0)
-        return boot; /* the agent restarted, not the host */
+    if (boot->boot_id[0] == '\0')
+        return boot;
+    boot->is_resumed = load_progress(boot);
+    if (boot->is_resumed && boot->start_count == 0)
+        return boot;
     boot_wait(boot, 200 * ATL_MS);
     return boot;
 }
 
 void compute_boot_cancel(struct compute_boot *boot, uint32_t vmid)
 {
-    for (size_t i = 0; i < boot->start_count; i++)
-        if (boot->starts[i].vmid == vmid)
-            boot->starts[i].is_cancelled = true;
+    struct boot_start *start = find_waiting(boot, vmid);
+    if (start != NULL)
+        end_wait(boot, start);
 }
 
 void compute_boot_close(struct compute_boot **boot_pointer)
