@@ -5,6 +5,7 @@ import os
 import secrets
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -232,6 +233,8 @@ class Lab:
         there = self.state["machines"] > 0
         for machine in self.machines():
             machine.power_off()
+            if fault := machine.kernel_fault():
+                print(f"lab: the kernel of {machine.name} reported a fault:\n{fault}", file=sys.stderr)
         shutil.rmtree(self.folder, ignore_errors=True)
         if os.path.exists(self.env_file):
             os.unlink(self.env_file)

@@ -5,6 +5,7 @@ import glob
 import hashlib
 import json
 import os
+import re
 import signal
 import socket
 import threading
@@ -24,6 +25,7 @@ FOR_EMULATION = ("mitigations=off lsm=landlock,lockdown,yama,apparmor norandmaps
 # With slow clocks on a fast host, the kernel sees too few ticks in its check of the timer, and panics.
 APPEND = f"root=/dev/vda rw console=ttyS0,115200 net.ifnames=0 quiet no_timer_check {FOR_EMULATION}"
 CPU = "max,erms=off,la57=off"  # TCG emulates these features slowly
+KERNEL_FAULT = re.compile(r"^.*(Oops|BUG:|int3:|Kernel panic|rcu: INFO|Out of memory)", re.MULTILINE)
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 
 # Runs a script in the root file system of a machine that is off. Its standard input passes through.
@@ -253,6 +255,15 @@ class Machine:
                 raise MachineError(f"{self.name} ended; its console: {self.path('serial')}")
             time.sleep(0.5)
         raise MachineError(f"{self.name} does not answer within {seconds} s; its console: {self.path('serial')}")
+
+    def kernel_fault(self) -> str:
+        """Returns the console's text from the first fault of the kernel, or nothing."""
+        try:
+            console = Path(self.path("serial")).read_text(encoding="utf-8", errors="replace")
+        except FileNotFoundError:
+            return ""
+        found = KERNEL_FAULT.search(console)
+        return console[found.start():][:8000] if found else ""
 
     # --- commands in the machine ---
 
