@@ -29,8 +29,12 @@ vgcreate data $(losetup -f --show /srv/lvm); lvcreate -L 200M -T data/thin
 atoll storage upload local --content vztmpl --filename /share/{TEMPLATE}
 """
 # Another initiator has lun0, so the first disk is lun1 in the group and lun0 for this node.
+# On a slow host, the first login of SSH takes over 20 s: a third each for the key exchange, the session and TCG's translation.
 SAN = f"""set -e
 mkdir -p /root/.ssh; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/key; cp /root/.ssh/key.pub /root/.ssh/authorized_keys
+echo KexAlgorithms curve25519-sha256 >/etc/ssh/sshd_config.d/lab.conf; systemctl restart ssh
+sed -i '/pam_systemd/d; /pam_motd/d' /etc/pam.d/sshd /etc/pam.d/common-session
+ssh -i /root/.ssh/key -oStrictHostKeyChecking=accept-new 127.0.0.1 true
 echo InitiatorName=iqn.2026-01.org.example:node >/etc/iscsi/initiatorname.iscsi
 targetcli <<END
 /backstores/fileio create other /srv/other.raw 1M
