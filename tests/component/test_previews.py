@@ -236,9 +236,10 @@ class Generated(PreviewCase):
         return {"store": "shelf", "group": "vm/1"}
 
     def case_deletejob(self, _: str) -> Row:
-        """A single node has no valid target, so the job enters the file directly."""
+        """A single node has no valid target, so the job enters the file directly. backup-agent would add a missing source."""
         self.make("qemu")
-        self.env.atoll("store", "put", "replication.cfg", "-", text_in=f"local: {ID}-0\n\ttarget gone\n\tdisable 1\n")
+        job = f"local: {ID}-0\n\ttarget gone\n\tdisable 1\n\tsource {self.env.name}\n"
+        self.env.atoll("store", "put", "replication.cfg", "-", text_in=job)
         wait_for_api("the job", 30, lambda: self.rest.get("/cluster/replication"))
         self.assertEqual(codes(self.rest.delete(f"/cluster/replication/{ID}-0", preview=1), "changes"), ["replica gone"])
         self.assertIn("replicas", [item["code"] for item in self.preview("DELETE", f"qemu/{ID}")["changes"]])
