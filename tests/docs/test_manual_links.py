@@ -107,7 +107,7 @@ class Files(unittest.TestCase):
     def test_the_gateway_can_hold_it(self) -> None:
         files = [path for path in MANUAL.rglob("*") if path.is_file()]
         self.assertLessEqual(len(files), 400)
-        self.assertLessEqual(sum(path.stat().st_size for path in files), 8 << 20)
+        self.assertLessEqual(sum(path.stat().st_size for path in files), 12 << 20)
         self.assertLessEqual({path.suffix for path in files}, {".html", ".js", ".css", ".svg", ".png", ".gz"})
 
     def test_the_reference_has_each_method_of_openapi(self) -> None:

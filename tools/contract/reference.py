@@ -73,8 +73,18 @@ def describe_method(method: Any, parts: Json) -> Json:
             "answer": openapi.message_schema(method.output, True)}
 
 
+def safer_defaults(contract: Any) -> list[Json]:
+    """Returns the marks `safer` of all fields and methods. A mark that several of them share counts once."""
+    marks = [mark for message in contract.messages.values() for field in message.fields for mark in field.list("safer")]
+    marks += [mark for service in contract.services for method in service.methods if method.rest is not None
+              for mark in method.rest.safer]
+    rows = {(mark.subject, mark.atoll, mark.proxmox, mark.test) for mark in marks}
+    return [dict(zip(("subject", "atoll", "proxmox", "test"), row)) for row in sorted(rows)]
+
+
 def files(contract: Any) -> Iterator[tuple[str, str]]:
     parts: Json = {}
     methods = [describe_method(method, parts) for service in contract.services for method in service.methods
                if method.command is not None]
-    yield "reference.json", json.dumps({"methods": methods, "parts": parts}, separators=(",", ":")) + "\n"
+    facts = {"methods": methods, "parts": parts, "safer": safer_defaults(contract)}
+    yield "reference.json", json.dumps(facts, separators=(",", ":")) + "\n"

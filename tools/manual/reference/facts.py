@@ -9,8 +9,8 @@ from . import c_tables, man_pages, markup
 from .subjects import NOT_SETTINGS, SUBJECTS, Subject
 
 Json = dict[str, Any]  # tools/contract/reference.py defines the keys
-COMMANDS, SETTINGS, PRIVILEGES, REST = TOP_PAGES = [f"reference/{name}.md"
-                                                    for name in ("commands", "settings", "privileges", "rest")]
+TOP_PAGES = [f"reference/{name}.md" for name in ("commands", "settings", "privileges", "rest", "safer")]
+COMMANDS, SETTINGS, PRIVILEGES, REST, SAFER = TOP_PAGES
 
 
 @dataclass(frozen=True)
@@ -48,6 +48,7 @@ class Facts:
         self.man_pages = inputs.man_pages
         self.nouns = man_pages.read_nouns(inputs.man_pages)
         self.parts: dict[str, list[Json]] = contract["parts"]
+        self.safer: list[Json] = contract["safer"]
         self.by_command: dict[str, Json] = {method["command"]: method for method in contract["methods"]}
         self.by_route: dict[str, Json] = {route_of(method): method for method in contract["methods"] if "path" in method}
         self.privileges, self.roles = c_tables.read_roles(inputs.roles_source)

@@ -12,7 +12,7 @@ sys.path.insert(0, str(TOP / "tools"))
 from manual import check, content, layout, publish, search_index  # noqa: E402
 from manual.book import Book  # noqa: E402
 from manual.errors import ManualError  # noqa: E402
-from manual.reference import c_tables, man_pages, markup, settings  # noqa: E402
+from manual.reference import c_tables, man_pages, markup, safer, settings  # noqa: E402
 from manual.reference.facts import Facts, Inputs  # noqa: E402
 from manual.reference.subjects import SUBJECTS  # noqa: E402
 
@@ -120,6 +120,13 @@ class Reference(unittest.TestCase):
         self.assertEqual(roles["PVETemplateUser"], ["VM.Audit", "VM.Clone"])
         self.assertEqual(roles["PVEVMAdmin"], [name for name in privileges if name.startswith("VM.")])
 
+    def test_a_safer_default_needs_its_test(self) -> None:
+        own = "tools/manual/tests/test_manual.py"
+        safer.check_tests([{"subject": "a", "test": f"{own}:test_roles_are_evaluated"}], TOP)
+        for test in (f"{own}:test_roles_are", own, "tests/gone.py:test_roles_are_evaluated"):
+            with self.assertRaises(ManualError):
+                safer.check_tests([{"subject": "a", "test": test}], TOP)
+
     def test_a_role_that_cannot_be_read_is_an_error(self) -> None:
         for row in ('{"NoAccess", OTHER, true}', '{"NoAccess", BIT(GONE), true}', '{.name = "NoAccess"}'):
             with self.assertRaises(ManualError):
@@ -139,7 +146,7 @@ class Reference(unittest.TestCase):
                   {"name": "old", "type": "boolean", "unbuilt": True}]
         methods = [{"command": subject.commands[0], "input": "Request", "fields": [{**f, "message": "Config"} for f in fields]}
                    for subject in SUBJECTS]
-        contract = {"methods": methods, "parts": {"Net": [{"name": "ip", "type": "string", "format": "ip-list"}]}}
+        contract = {"methods": methods, "safer": [], "parts": {"Net": [{"name": "ip", "type": "string", "format": "ip-list"}]}}
         facts = Facts(Inputs(json.dumps(contract), {"atoll": ".nf\n.fi"}, ROLES, FORMATS))
         page = settings.subject_page(SUBJECTS[0], facts)
         for text in ("- Values: 1 to 8\n- Default: `1`\n- A change needs: [`VM.Config.CPU`](../privileges.md#vmconfigcpu)",
