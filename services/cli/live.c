@@ -21,6 +21,15 @@ static void on_timeout(int number)
     _exit(0);
 }
 
+/* Offers a name, unless a control character in it would split the candidate or act on the terminal. */
+static void offer_name(struct atl_buf *out, const char *name, const char *typed)
+{
+    for (const char *at = name; *at != '\0'; at++)
+        if ((unsigned char)*at < ' ' || *at == '\x7f')
+            return;
+    cli_offer(out, name, typed);
+}
+
 static void offer_row(const struct cli_live *live, json_object *row, struct atl_buf *out)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -35,12 +44,12 @@ static void offer_row(const struct cli_live *live, json_object *row, struct atl_
     /* An empty word gets the names, and not also the ids. "VM 100" stands for a missing name. */
     const bool has_name = other[0] != '\0' && strchr(other, ' ') == NULL && !cli_is_id(other);
     if (has_name)
-        cli_offer(out, other, live->typed);
+        offer_name(out, other, live->typed);
     if (has_name && live->typed[0] == '\0')
         return;
     const char *separators = strcmp(live->key, "tags") == 0 ? ";, " : "";
     for (; *word != '\0'; word += strspn(word, separators)) {
-        cli_offer(out, atl_arena_strndup(&arena, word, strcspn(word, separators)), live->typed);
+        offer_name(out, atl_arena_strndup(&arena, word, strcspn(word, separators)), live->typed);
         word += strcspn(word, separators);
     }
 }

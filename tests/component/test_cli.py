@@ -272,7 +272,7 @@ class CommandLine(unittest.TestCase):
         script = ('eval "$(atoll completion bash)"; COMP_LINE=$1; COMP_POINT=${#1}; _atoll "${1%% *}"; '
                   'printf "%s\\n" "${COMPREPLY[@]}"')
         for line, wanted in (("atoll vm start 31", "312"), ("atoll node drain ", self.env.name), ("qm start ", "312"),
-                             ("atoll storage volume list l", "local"), ("atoll user user delete admin@", "pve"),
+                             ("atoll storage volume list l", "local"), ("atoll user user delete admin@", "@pve"),
                              ("qm sta", "start"), ("atoll vm snapshot ", "rollback"), ("atoll firewall vm ", "rule")):
             def offered(line=line):
                 # Completion times out after half a second, which a busy machine with sanitizers sometimes exceeds.
