@@ -152,6 +152,7 @@ static void authenticate_stream(struct gateway_event_stream *stream)
         pb_store_authenticate_request_set_token(&input, call->credential.value);
     else
         pb_store_authenticate_request_set_ticket(&input, call->credential.value);
+    pb_store_authenticate_request_set_write(&input, false);
     stream->bus_call =
         atl_bus_call(call->gateway->options.bus, &atl_rpc_store_v1_Identity_Authenticate, &input.base,
                      &(struct atl_call_options){.node = ATL_ANY_NODE}, on_authenticated, stream);

@@ -123,6 +123,14 @@ class Events(unittest.TestCase):
         self.assertNotIn("hidden", str(stream.entries))
         self.assertEqual(admin.find("reset", {}), [])
 
+    def test_a_stream_with_a_ticket_outlasts_the_renewal_of_its_assertion(self) -> None:
+        stream = subscribe(self.log_in("patient@pve"))
+        self.rest.put("/access/acl", path="/vms/990", roles="PVEAuditor", users="patient@pve")
+        stream.join(80)  # the gateway renews after a minute, at the end of a poll of 15 s
+        self.assertTrue(stream.is_alive())
+        self.create_vm(990)
+        wait_for("an event of the new VM", 60, lambda: any(entry.get("id") == "qemu/990" for _, entry in stream.entries))
+
     def test_a_stream_ends_with_its_credential(self) -> None:
         bob = self.log_in("bob@pve")
         token = self.rest.post("/access/users/bob@pve/token/ci")

@@ -217,14 +217,25 @@ static struct gateway_part body_bytes(struct gateway_multipart *reader, const ch
     return (struct gateway_part){.kind = GATEWAY_PART_MORE};
 }
 
+/* Counts the bytes before the first delimiter, or before the beginning of one that the input cuts off. */
+static size_t count_data(const struct gateway_multipart *reader, const char *bytes, size_t size)
+{
+    const char *found = memmem(bytes, size, reader->delimiter, reader->delimiter_size);
+    if (found != NULL)
+        return (size_t)(found - bytes);
+    for (size_t rest = 1; rest < reader->delimiter_size && rest <= size; rest++)
+        if (bytes[size - rest] == '\r')
+            return memcmp(bytes + size - rest, reader->delimiter, rest) == 0 ? size - rest : size;
+    return size;
+}
+
 /* Reads within a part, up to the end of a delimiter or of the bytes known to be data. */
 static struct gateway_part body_next(struct gateway_multipart *reader, const char *bytes, size_t size,
                                      size_t *ret_used)
 {
     size_t at = 0;
-    if (reader->matched == 0) { /* everything up to the next CR is data */
-        const char *end = memchr(bytes, '\r', size);
-        at = end == NULL ? size : (size_t)(end - bytes);
+    if (reader->matched == 0) {
+        at = count_data(reader, bytes, size);
         if (at > 0) {
             *ret_used = at;
             return body_bytes(reader, bytes, at);

@@ -116,7 +116,8 @@ static void authenticate(struct atl_request *request, const ProtobufCMessage *me
         fail(request, ATL_E_UNAUTHENTICATED, "permission denied - invalid PVE ticket");
         return;
     }
-    if (input->write && (input->csrf == NULL || strcmp(input->csrf, "good") != 0)) {
+    const bool write = !input->has_write || input->write; /* as in config-store */
+    if (write && (input->csrf == NULL || strcmp(input->csrf, "good") != 0)) {
         fail(request, ATL_E_UNAUTHENTICATED, "Permission denied - invalid csrf token");
         return;
     }

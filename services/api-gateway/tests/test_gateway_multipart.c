@@ -155,6 +155,27 @@ static void sizes_are_bounded(void **state)
     atl_buf_done(&out);
 }
 
+/* The gateway makes a system call for each piece. */
+static void a_buffer_is_passed_on_whole_whatever_it_holds(void **state)
+{
+    (void)state;
+    static const char head[] = "--XYZ\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n";
+    static const char *const patterns[] = {"\r", "\r\n", "a\r", "\r\n--XY"};
+    for (size_t i = 0; i < ATL_COUNT(patterns); i++) {
+        struct gateway_multipart reader;
+        ATL_BUF_AT_EXIT struct atl_buf data = {0};
+        size_t used = 0;
+        while (data.length < 4096)
+            atl_buf_text(&data, patterns[i]);
+        atl_buf_text(&data, ".");
+        assert_null(gateway_multipart_init(&reader, form));
+        assert_int_equal(gateway_multipart_next(&reader, head, strlen(head), &used).kind, GATEWAY_PART_FILE);
+        const struct gateway_part part = gateway_multipart_next(&reader, data.data, data.length, &used);
+        assert_int_equal(part.kind, GATEWAY_PART_DATA);
+        assert_int_equal(part.size, data.length);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +184,7 @@ int main(void)
         cmocka_unit_test(quoted_names_and_boundaries_are_unquoted),
         cmocka_unit_test(malformed_bodies_are_refused),
         cmocka_unit_test(sizes_are_bounded),
+        cmocka_unit_test(a_buffer_is_passed_on_whole_whatever_it_holds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
