@@ -8,6 +8,8 @@
 
 /* A file beside an archive repeats the identity in it, so that lists need not open the archive. */
 #define ATL_ARCHIVE_IDENTITY "identity"
+/* Another file beside an archive has its digest, as sha256sum prints it. */
+#define ATL_ARCHIVE_DIGEST "sha256"
 
 struct atl_archive_name {
     const char *kind;   /* "qemu" or "lxc" */

@@ -16,8 +16,9 @@ struct atl_former_guest { /* each text may be NULL */
     const char *name;
     const char *display_name;
     const char *pool;
-    int64_t since; /* the previous guest with the id was deleted then; 0: none is known */
-    int64_t time;  /* of the deletion */
+    const char *owners; /* as in the record, separated by commas */
+    int64_t since;      /* the previous guest with the id was deleted then; 0: none is known */
+    int64_t time;       /* of the deletion */
     struct {
         struct atl_param *items; /* the kind and the settings of a Belonging (bin/v1/record.proto) */
         size_t count;

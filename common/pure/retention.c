@@ -124,7 +124,7 @@ static void apply_rule(size_t rule, uint64_t wanted, struct atl_retained *backup
     }
 }
 
-static void apply_to_guest(const struct atl_retention *retention, struct atl_retained *backups, size_t count)
+static void apply_rules(const struct atl_retention *retention, struct atl_retained *backups, size_t count)
 {
     bool all = atl_retention_keeps_all(retention);
     for (size_t i = 0; i < count; i++) {
@@ -133,6 +133,22 @@ static void apply_to_guest(const struct atl_retention *retention, struct atl_ret
     }
     for (size_t rule = 0; rule < ATL_KEEP_RULES; rule++)
         apply_rule(rule, retention->keep[rule], backups, count);
+}
+
+/* Judges the damaged backups among all backups, and the good ones among themselves. */
+static void apply_to_guest(const struct atl_retention *retention, struct atl_retained *backups, size_t count,
+                           struct atl_arena *arena)
+{
+    struct atl_retained *good = atl_arena_array(arena, struct atl_retained, count + 1);
+    size_t good_count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!backups[i].is_damaged)
+            good[good_count++] = backups[i];
+    apply_rules(retention, backups, count);
+    apply_rules(retention, good, good_count);
+    for (size_t i = 0; i < count; i++)
+        if (!backups[i].is_damaged)
+            backups[i] = *good++;
 }
 
 static void fill_identities(struct atl_retained *backups, size_t count)
@@ -159,7 +175,7 @@ void atl_retention_apply(const struct atl_retention *retention, struct atl_retai
             places[own_count] = i;
             own[own_count++] = backups[i];
         }
-        apply_to_guest(retention, own, own_count);
+        apply_to_guest(retention, own, own_count, &arena);
         for (size_t i = 0; i < own_count; i++) {
             backups[places[i]] = own[i];
             is_done[places[i]] = true;

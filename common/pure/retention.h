@@ -23,6 +23,7 @@ struct atl_retention {
 struct atl_retained {
     int64_t local_time;   /* seconds since 1970 plus the zone's offset (tm_gmtoff) at that time */
     bool protected;       /* stays and does not count */
+    bool is_damaged;      /* it has failed its verification */
     const char *identity; /* of its guest; NULL: unknown */
     bool keep;            /* the result */
     bool is_superseded;   /* also a result: a rule has kept a newer backup in its place */
@@ -40,7 +41,8 @@ bool atl_retention_keeps_all(const struct atl_retention *retention);
 /*
  * Sets `keep` in each backup. The backups are complete, have one guest id and are sorted newest first. The
  * rules apply to each identity by itself. A backup without one gets that of the next newer backup, or else
- * older.
+ * older. A damaged backup never takes the place of a good one. It stays as long as it would if it were good,
+ * because a part of it may still be readable.
  */
 void atl_retention_apply(const struct atl_retention *retention, struct atl_retained *backups, size_t count);
 

@@ -78,6 +78,19 @@ static void protected_backups_stay_and_do_not_count(void **state)
     assert_string_equal(kept("keep-last=0", backups, 4), "03-01/09 03-01/08 02-29/08 02-01/08 ");
 }
 
+static void a_damaged_backup_takes_the_place_of_no_good_one(ATL_UNUSED void **state)
+{
+    struct atl_retained backups[] = {{.local_time = at(2026, 1, 31, 12), .is_damaged = true},
+                                     {.local_time = at(2026, 1, 31, 8)},
+                                     {.local_time = at(2026, 1, 31, 4), .is_damaged = true},
+                                     {.local_time = at(2026, 1, 30, 0), .is_damaged = true},
+                                     {.local_time = at(2026, 1, 29, 0)},
+                                     {.local_time = at(2026, 1, 28, 0)}};
+    assert_string_equal(kept("keep-daily=2", backups, ATL_COUNT(backups)),
+                        "01-31/12 01-31/08 01-30/00 01-29/00 ");
+    assert_string_equal(kept("keep-last=1", backups, ATL_COUNT(backups)), "01-31/12 01-31/08 ");
+}
+
 static void unclear_rules_are_refused(void **state)
 {
     (void)state;
@@ -109,6 +122,7 @@ int main(void)
         cmocka_unit_test(later_rules_skip_the_periods_that_earlier_rules_cover),
         cmocka_unit_test(a_later_rule_takes_what_an_earlier_one_has_only_skipped),
         cmocka_unit_test(protected_backups_stay_and_do_not_count),
+        cmocka_unit_test(a_damaged_backup_takes_the_place_of_no_good_one),
         cmocka_unit_test(unclear_rules_are_refused),
         cmocka_unit_test(only_an_unchanged_name_is_standard),
     };

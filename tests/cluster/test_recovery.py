@@ -255,7 +255,7 @@ class Recovery(unittest.TestCase):
     def assert_refuses_to_lose_a_disk(self) -> None:
         disk = self.config(FAR, self.guests_on(FAR)[0])["virtio1"]
         self.testbed.atoll(FAR, "vm", "set", str(VM), "--skiplock", "1", "--virtio1", f"{disk},backup=0")
-        with self.assertRaisesRegex(TaskError, "virtio1 has backup=0"):
+        with self.assertRaisesRegex(TaskError, "virtio1 is in no backup"):
             self.perform("return")
         self.testbed.atoll(FAR, "vm", "set", str(VM), "--skiplock", "1", "--virtio1", disk)
 

@@ -89,7 +89,7 @@ class Return(ApiCase):
         self.pull()
 
     def test_3_a_return_attaches_the_mount_point_that_no_backup_has(self) -> None:
-        self.far.put(f"/nodes/n2/lxc/{CT}/config", mp0="local:0.02,mp=/data")
+        self.far.put(f"/nodes/n2/lxc/{CT}/config", mp0="local:0.02,mp=/data,backup=0")
         self.testbed.atoll(2, "ct", "reboot", str(CT))
         self.run_inside(2, "echo real >/data/mark")
         before = self.read_mounts()
@@ -101,7 +101,7 @@ class Return(ApiCase):
         self.perform("recover", confirm=1, force=1)
         copy = f"/nodes/n1/lxc/{CT + OFFSET}/config"
         self.assertRaisesRegex(TaskError, "unused0 is not part of its backups", self.perform, "return")
-        self.home.put(copy, mp0=self.home.get(copy)["mp0"] + ",backup=1", delete="unused0")
+        self.home.put(copy, mp0=self.home.get(copy)["mp0"].replace("backup=0", "backup=1"), delete="unused0")
         self.run_inside(1, "echo replacement >/data/mark")
         self.kill_at("return", "stop")
         self.assertIn("arrive as an unused volume", self.perform("return"))

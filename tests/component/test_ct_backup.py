@@ -205,7 +205,7 @@ class Case(unittest.TestCase):
                                   "rootfs": "local:0.03", "start": 1, **more}))
 
     def create_filled(self, vmid: int, **more: Any) -> None:
-        self.create(vmid, mp0="local:0,mp=/mnt/deep/extra,backup=1", mp1="local:0,mp=/mnt/scratch", **more)
+        self.create(vmid, mp0="local:0,mp=/mnt/deep/extra", mp1="local:0,mp=/mnt/scratch,backup=0", **more)
         for tree in TREES:
             fill(root_of(vmid) / tree)
         (root_of(vmid) / "mnt/scratch/file").touch()
@@ -413,7 +413,7 @@ class Archives(Case):
         self.assertEqual((top / "local/images/129" / volumes(129)[0] / "srv/file").read_bytes(), b"kept\n")
 
     def test_a_forced_restore_names_an_empty_volume_and_removes_the_snapshots_of_the_old_one(self) -> None:
-        self.create(119, start=0, mp0="local:0.02,mp=/scratch")
+        self.create(119, start=0, mp0="local:0.02,mp=/scratch,backup=0")
         volid = self.back_up(119, "local")
         self.ok(rest.post(f"{LXC}/119/snapshot", snapname="old"))
         self.assertIn("@old", str(list((top / "local/images/119").rglob("*"))))
@@ -454,7 +454,7 @@ class Archives(Case):
         self.refused("VM.Allocate", restorer.post, LXC, vmid=123, restore=0, ostemplate="local:vztmpl/busybox.tar.zst")
         self.ok(self.start_restore(121, volid, restorer, force=1))
         self.assertEqual(volumes(121), ["vm-121-disk-1.raw", "vm-121-disk-2.raw"])
-        self.assertEqual(rest.get(f"{LXC}/121/config")["unused0"], "local:121/vm-121-disk-1.raw", "it has no backup=1")
+        self.assertEqual(rest.get(f"{LXC}/121/config")["unused0"], "local:121/vm-121-disk-1.raw", "the backup lacks it")
 
     def test_a_damaged_archive_leaves_the_existing_container_as_it_is(self) -> None:
         self.create(124)
@@ -645,7 +645,7 @@ class Devices(Case):
         self.assert_runs(140)
 
     def test_an_incremental_backup_reads_a_native_snapshot(self) -> None:
-        self.create(142, rootfs="thin:0.03", mp0="thin:0.03,mp=/mnt/deep/extra,backup=1", mp1="local:0,mp=/mnt/scratch")
+        self.create(142, rootfs="thin:0.03", mp0="thin:0.03,mp=/mnt/deep/extra", mp1="local:0,mp=/mnt/scratch,backup=0")
         for tree in TREES:
             fill(root_of(142) / tree)
         time.sleep(2.1)  # younger files have no stamps

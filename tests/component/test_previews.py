@@ -401,7 +401,7 @@ class Answers(PreviewCase):
 
     def test_each_disk_is_compared_with_the_backups(self) -> None:
         for kind, left_out, names in (("qemu", {"scsi2": f"one:{TINY},backup=0"}, ("scsi0", "scsi1", "scsi2")),
-                                      ("lxc", {"mp1": "one:0.02,mp=/tmp"}, ("rootfs", "mp0", "mp1"))):
+                                      ("lxc", {"mp1": "one:0.02,mp=/tmp,backup=0"}, ("rootfs", "mp0", "mp1"))):
             self.make(kind, **left_out)
             self.save()
             self.add_disk(kind)

@@ -140,12 +140,25 @@ static void warn_about_settings(const struct restore_op *op, const Atoll__Lxc__V
                                           config->net[i]->index, config->net[i]->value->hwaddr);
 }
 
+/* Warns of each new volume that stays empty although nobody has excluded it from the backup. */
+static void warn_about_empty_volumes(const struct restore_op *op, const Atoll__Lxc__V1__Config *config)
+{
+    for (size_t i = 0; i < config->n_mp && op->spec->n_notice < WARNINGS_MAX; i++) {
+        const Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp != NULL && !mp->has_backup && compute_ct_volume_kind(mp->volume) == COMPUTE_CT_VOLUME_NEW)
+            op->spec->notice[op->spec->n_notice++] = atl_arena_format(
+                op->arena, "mp%" PRIu32 ": %.200s is empty, because the backup has no files of it",
+                config->mp[i]->index, mp->mp);
+    }
+}
+
 static enum atl_code build_config(struct restore_op *op, const char *saved, struct atl_error *err)
 {
     uint8_t random[COMPUTE_CT_RANDOM];
     const Atoll__Lxc__V1__CreateRequest given = op->create;
     const struct compute_ct_restore restore = {.text = saved,
                                                .request = &given,
+                                               .present = op->replaces ? op->present.now->config : NULL,
                                                .keeps_raw =
                                                    compute_may_modify_host(op->module->compute, op->request),
                                                .random = random,
@@ -176,9 +189,11 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
             op->arena,
             "the setting '%.60s' of the backup was left out: it is invalid, or needs Sys.Modify on /",
             dropped[i]);
+    if (given.config == NULL || given.config->rootfs == NULL)
+        warn_about_empty_volumes(op, config);
     op->spec->remark = compute_ct_restore_remarks(&restore, op->arena, &op->spec->n_remark);
     warn_about_settings(op, config);
-    char *text = compute_ct_backup_config(&doc);
+    char *text = compute_ct_current_config(&doc);
     op->spec->has_source = true;
     op->spec->source = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
     return ATL_OK;

@@ -54,8 +54,7 @@ struct backup_op {
 static bool is_backed_up(const char *slot, void *user)
 {
     const struct compute_ct_task *worker = user;
-    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(worker->doc.now->config, slot);
-    return mp == NULL || mp->backup;
+    return compute_ct_backup_includes(compute_ct_find_mp(worker->doc.now->config, slot));
 }
 
 static enum atl_code describe_guest(struct backup_op *op, struct atl_error *err)

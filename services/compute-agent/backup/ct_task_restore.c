@@ -98,18 +98,20 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
                                                    : compute_ct_transfer_wait(worker, &transfer, err);
 }
 
-/* No backup has the data of these mount points, so their volumes stay. */
+/* Keeps the old volumes whose files the backup lacks. */
 static enum atl_code keep_unsaved(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
                                   struct atl_error *err)
 {
+    size_t count = 0;
+    char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
     for (const struct compute_ct_slot *slot = compute_ct_slots(old, &worker->arena); slot->name != NULL;
          slot++) {
-        const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(old, slot->name);
-        if (slot->repeated || strcmp(slot->name, "rootfs") == 0 || (mp != NULL && mp->backup))
+        if (slot->repeated || compute_cleanup_keeps(named, count, *slot->volume) ||
+            !compute_ct_restore_keeps(old, worker->doc.now->config, slot->name))
             continue;
         if (!compute_ct_add_unused(worker->doc.now->config, *slot->volume, &worker->arena))
             return atl_fail(err, ATL_E_LIMIT, NULL, "no unusedN is free for '%s'", *slot->volume);
-        atl_task_log(worker->task, "%s: backups leave out '%s'; it stays as an unused volume", slot->name,
+        atl_task_log(worker->task, "%s: the backup lacks '%s'; it stays as an unused volume", slot->name,
                      *slot->volume);
     }
     return ATL_OK;

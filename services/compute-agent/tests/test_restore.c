@@ -2,6 +2,7 @@
 #include "atl_test.h"
 
 #include "atoll/backup/v1/image.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/backup.h"
 #include "core/guest/restore.h"
 #include "core/vm/restore.h"
@@ -128,7 +129,9 @@ static void only_equal_private_volumes_of_a_container_are_reused(void **state)
     static const char wanted[] = "rootfs: st:1\nmp0: st:0,mp=/a,backup=1\nmp1: st:1,mp=/b\n";
     static const char *const rows[][2] = {
         {ROOT "mp0: st:subvol-100-disk-1,mp=/a,backup=1\n", "none"},
-        {ROOT "mp0: st:subvol-100-disk-1,mp=/a\n", "mp0: the container has no such"},
+        {ROOT "mp0: st:subvol-100-disk-1,mp=/a\n", "none"},
+        {ROOT "mp0: st:subvol-100-disk-1,mp=/a,backup=0\n", "mp0: the container has no such"},
+        {ROOT "mp0: st:subvol-100-disk-1,mp=/other\n", "mp0: the container has no such"},
         {ROOT "mp0: st:subvol-101-disk-1,mp=/a,backup=1\n", "no such"},
         {ROOT "mp0: /srv,mp=/a,backup=1\n", "no such"},
         {ROOT "mp0: st:vm-100-disk-0,mp=/a,backup=1\n", "another mount point"},
@@ -147,6 +150,46 @@ static void only_equal_private_volumes_of_a_container_are_reused(void **state)
     }
 }
 
+static struct compute_ct_doc read_container(const char *text, struct atl_arena *arena)
+{
+    struct compute_ct_doc doc;
+    assert_int_equal(compute_ct_doc_read(text, strlen(text), arena, &doc, NULL), ATL_OK);
+    return doc;
+}
+
+static void a_backup_marks_each_volume_that_it_includes(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct compute_ct_doc doc = read_container(
+        "mp0: st:vm-100-disk-1,mp=/a\nmp1: st:vm-100-disk-2,mp=/b,backup=0\nmp2: /srv,mp=/c\n" ROOT, &arena);
+    assert_string_equal(compute_ct_backup_config(&doc),
+                        "mp0: st:vm-100-disk-1,mp=/a,backup=1\n"
+                        "mp1: st:vm-100-disk-2,mp=/b,backup=0\nmp2: /srv,mp=/c\n" ROOT);
+    assert_false(doc.now->config->mp[0]->value->has_backup);
+}
+
+static void a_volume_that_the_backup_lacks_outlives_the_restore(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Lxc__V1__CreateRequest request = pb_lxc_create_request();
+    const Atoll__Lxc__V1__Config *present =
+        read_container(ROOT "mp0: st:vm-100-disk-7,mp=/a\nmp1: st:vm-100-disk-8,mp=/b\n"
+                            "mp2: st:vm-100-disk-9,mp=/c\n",
+                       &arena)
+            .now->config;
+    const struct compute_ct_restore restore = {
+        .text = ROOT "mp0: st:vm-100-disk-1,mp=/a,size=1G\nmp1: st:vm-100-disk-2,mp=/b,backup=1,size=1G\n",
+        .request = &request,
+        .present = present};
+    struct compute_ct_doc doc;
+    const char **dropped = NULL;
+    assert_int_equal(compute_ct_restore_doc(&restore, &arena, &doc, &dropped, NULL), ATL_OK);
+    assert_string_equal(doc.now->config->mp[0]->value->volume, "st:vm-100-disk-7");
+    assert_false(compute_ct_restore_keeps(present, doc.now->config, "rootfs"));
+    assert_false(compute_ct_restore_keeps(present, doc.now->config, "mp1"));
+    assert_true(compute_ct_restore_keeps(present, doc.now->config, "mp2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -157,6 +200,8 @@ int main(void)
         cmocka_unit_test(a_half_written_disk_does_not_stay_attached),
         cmocka_unit_test(a_backup_has_the_lines_that_proxmox_ve_would_write),
         cmocka_unit_test(only_equal_private_volumes_of_a_container_are_reused),
+        cmocka_unit_test(a_backup_marks_each_volume_that_it_includes),
+        cmocka_unit_test(a_volume_that_the_backup_lacks_outlives_the_restore),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

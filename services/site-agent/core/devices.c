@@ -57,9 +57,8 @@ static bool read_volume(struct site_device *device, struct atl_arena *arena)
         return true;
     }
     device->kind = volume[0] == '/' ? SITE_HOST_PATH : SITE_DISK;
-    device->is_left_out = atl_text_begins(device->key, "mp")
-                              ? device->kind == SITE_HOST_PATH || !atl_text_is(backup, "1")
-                              : atl_text_is(backup, "0") || atl_text_begins(device->key, "unused");
+    device->is_left_out = atl_text_is(backup, "0") || atl_text_begins(device->key, "unused") ||
+                          (atl_text_begins(device->key, "mp") && device->kind == SITE_HOST_PATH);
     return true;
 }
 
@@ -95,6 +94,18 @@ struct site_devices site_devices_read(const char *type, const struct atl_params 
     return devices;
 }
 
+static bool is_unmarked_mount(const struct site_device *device, struct atl_arena *arena)
+{
+    return device->kind == SITE_DISK && atl_text_begins(device->key, "mp") &&
+           site_property_get(device->value, "backup", arena) == NULL;
+}
+
+void site_devices_mark_unsaved(struct site_devices *devices, struct atl_arena *arena)
+{
+    for (size_t i = 0; i < devices->count; i++)
+        devices->items[i].is_left_out |= is_unmarked_mount(&devices->items[i], arena);
+}
+
 enum atl_code site_devices_check(const char *type, const struct site_devices *devices,
                                  struct atl_arena *arena, struct atl_error *err)
 {
@@ -109,9 +120,13 @@ enum atl_code site_devices_check(const char *type, const struct site_devices *de
 char *site_devices_to_text(const struct site_devices *devices, struct atl_arena *arena)
 {
     ATL_JSON_AT_EXIT json_object *object = json_object_new_object();
-    for (size_t i = 0; i < devices->count; i++)
-        (void)json_object_object_add(object, devices->items[i].key,
-                                     json_object_new_string(devices->items[i].value));
+    for (size_t i = 0; i < devices->count; i++) {
+        const struct site_device *device = &devices->items[i];
+        const char *value = !device->is_left_out && is_unmarked_mount(device, arena)
+                                ? site_property_set(device->value, "backup", "1", arena)
+                                : device->value;
+        (void)json_object_object_add(object, device->key, json_object_new_string(value));
+    }
     return atl_arena_strdup(arena, json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN));
 }
 
@@ -125,6 +140,7 @@ struct site_devices site_devices_from_text(const char *type, const char *text, s
     {
         add_device(&devices, type, (struct atl_param){key, json_object_get_string(value) ?: ""}, arena);
     }
+    site_devices_mark_unsaved(&devices, arena);
     return devices;
 }
 
@@ -167,6 +183,17 @@ static bool has_room(const struct site_devices *next, const struct site_device *
 static bool is_unsaved_mount(const struct site_device *device)
 {
     return device->kind == SITE_DISK && device->is_left_out && atl_text_begins(device->key, "mp");
+}
+
+const char *site_devices_find_stayed(const struct site_devices *present, const struct site_devices *originals)
+{
+    for (size_t i = 0; originals != NULL && i < originals->count; i++) {
+        const struct site_device *original = &originals->items[i];
+        const struct site_device *old = ATL_FIND(present->items, present->count, key, original->key);
+        if (is_unsaved_mount(original) && old != NULL && old->kind == SITE_DISK && !old->is_left_out)
+            return old->key;
+    }
+    return NULL;
 }
 
 struct site_devices site_devices_list_old_mounts(const struct site_devices *present,

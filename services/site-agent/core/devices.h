@@ -51,8 +51,17 @@ struct site_devices site_devices_from_text(const char *type, const char *text, s
 /* Returns a disk of a VM that no backup of it has, and that a restore of `next` would replace; or NULL. */
 const char *site_devices_find_lost(const struct site_devices *present, const struct site_devices *next);
 
+/* Marks the mount points without backup=1 as left out, which is right for the settings in a backup. */
+void site_devices_mark_unsaved(struct site_devices *devices, struct atl_arena *arena);
 /*
- * Returns the mount points without backup=1 that a container gets back after a restore of `next`. An
+ * Returns the key of a mount point whose files never reached the other site, and which a restore would
+ * overwrite; or NULL. originals may be NULL.
+ */
+const char *site_devices_find_stayed(const struct site_devices *present,
+                                     const struct site_devices *originals);
+
+/*
+ * Returns the left-out mount points that a container gets back after a restore of `next`. An
  * interrupted run may have left those of `originals` among the unused volumes of `present`.
  */
 struct site_devices site_devices_list_old_mounts(const struct site_devices *present,

@@ -228,7 +228,9 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
     struct site_run *run = survey->run;
     struct atl_arena *arena = run->call->arena;
     Atoll__Recovery__V1__Member *member = guest_run->member;
-    const struct site_devices all = site_devices_read(member->type, &settings->all, arena);
+    struct site_devices all = site_devices_read(member->type, &settings->all, arena);
+    if (survey->from == NULL) /* the settings are those of a backup */
+        site_devices_mark_unsaved(&all, arena);
     for (size_t i = 0; i < all.count; i++) {
         const struct site_device *device = &all.items[i];
         const bool may_come_back = run->verb == SITE_RETURN && atl_text_begins(device->key, "mp");
@@ -270,7 +272,7 @@ static enum atl_code follow_verdict(struct site_run *run, struct site_guest_run 
     case SITE_HAS_ONLY_DISK:
         return atl_fail(
             err, ATL_E_STATE, NULL,
-            "the old guest's %s has backup=0, so its only copy would be overwritten; attach the new "
+            "the old guest's %s is in no backup, so its only copy would be overwritten; attach the new "
             "disk under another name, or detach the old one",
             lost);
     case SITE_HAS_SNAPSHOTS:
@@ -335,9 +337,11 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
     ATL_TRY(site_guest_read_settings(target, false, &settings, err));
     ATL_TRY(list_snapshots(target, &guest_run->lost_snapshots, err));
 
-    /* A restore leaves such a volume of a container as an unused one. */
+    /* A restore leaves a container's volume with backup=0 as an unused one. */
     const struct site_devices old = site_devices_read(target->type, &settings.all, run->call->arena);
-    const char *lost = site_guest_is_vm(target) ? site_devices_find_lost(&old, &guest_run->devices) : NULL;
+    const char *lost = site_guest_is_vm(target)
+                           ? site_devices_find_lost(&old, &guest_run->devices)
+                           : site_devices_find_stayed(&old, guest_run->mapping.originals);
     const Atoll__Storage__V1__ContentRow *newest =
         survey->from == NULL ? find_backup(survey, guest_run, 0) : NULL;
     const struct site_occupant occupant = {.type = target->type,

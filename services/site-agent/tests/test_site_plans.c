@@ -204,14 +204,22 @@ static void devices_find_their_places_on_the_way_back(ATL_UNUSED void **state)
 static void a_volume_outside_the_backup_is_noticed(ATL_UNUSED void **state)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct site_devices devices =
-        read_container("rootfs: ab:vm-1-disk-0\nmp0: ab:vm-1-disk-1,mp=/a,backup=1\nmp1: "
-                       "ab:vm-1-disk-2,mp=/b\nmp2: /srv,mp=/c\nunused0: ab:vm-1-disk-3\n",
+    struct site_devices devices =
+        read_container("rootfs: ab:vm-1-disk-0\nmp0: ab:vm-1-disk-1,mp=/a\nmp1: "
+                       "ab:vm-1-disk-2,mp=/b,backup=0\nmp2: /srv,mp=/c\nunused0: ab:vm-1-disk-3\n",
                        &arena);
+    const struct site_devices present = read_container("mp0: ab:vm-1-disk-1,mp=/a\n", &arena);
+    struct site_devices stored =
+        site_devices_from_text("lxc", site_devices_to_text(&devices, &arena), &arena);
     assert_int_equal(devices.count, 5);
     for (size_t i = 0; i < devices.count; i++)
         assert_int_equal(devices.items[i].is_left_out,
                          site_list_has("mp1,mp2,unused0", devices.items[i].key));
+    assert_null(site_devices_find_stayed(&present, &stored));
+
+    site_devices_mark_unsaved(&devices, &arena);
+    stored = site_devices_from_text("lxc", site_devices_to_text(&devices, &arena), &arena);
+    assert_string_equal(site_devices_find_stayed(&present, &stored), "mp0");
 }
 
 static void a_port_counts_if_others_can_reach_it(ATL_UNUSED void **state)

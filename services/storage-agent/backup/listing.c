@@ -47,7 +47,8 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     struct storage_backup backup = {.kind = storage_backup_kind(volume),
                                     .vmid = volume->vmid,
                                     .time = info->ctime,
-                                    .size_bytes = info->size_bytes};
+                                    .size_bytes = info->size_bytes,
+                                    .is_damaged = strcmp(info->verified, "failed") == 0};
     if ((backups->vmid != 0 && backups->vmid != backup.vmid) ||
         (backups->kind != NULL && strcmp(backups->kind, backup.kind) != 0))
         return true;

@@ -43,8 +43,11 @@ static void describe_place(struct storage_job *job, const struct storage_info *i
     pb_backup_backup_place_set_time(place, time);
     if (job->volume.vmid != 0)
         pb_backup_backup_place_set_vmid(place, job->volume.vmid);
-    if (info != NULL)
+    if (info != NULL) {
         pb_backup_backup_place_set_size(place, info->size_bytes);
+        pb_backup_backup_place_set_is_damaged(place, strcmp(info->verified, "failed") == 0);
+        place->identity = info->identity[0] != '\0' ? atl_arena_strdup(&job->arena, info->identity) : NULL;
+    }
     uint64_t limit = storage_bandwidth_limit(job->storage, STORAGE_RESTORING, 0);
     if (limit != 0)
         pb_backup_backup_place_set_restore_bwlimit(place, (double)limit / 1024);

@@ -205,6 +205,14 @@ static struct inventory_guest *find_guest_of(struct storage_inventory *inventory
 
 /* --- backups and the bin --- */
 
+/* Prefers a good backup to a damaged one, and then the newer one. */
+static bool is_better_backup(const Atoll__Backup__V1__InventoryRow *one,
+                             const Atoll__Backup__V1__InventoryRow *other)
+{
+    const bool is_damaged = atl_text_is(one->verification, "failed");
+    return is_damaged != atl_text_is(other->verification, "failed") ? !is_damaged : one->time > other->time;
+}
+
 static void add_backup_row(struct storage_inventory *inventory, const struct storage_inventory_source *source,
                            const Atoll__Storage__V1__ContentRow *backup, struct inventory_guest *guest)
 {
@@ -221,7 +229,7 @@ static void add_backup_row(struct storage_inventory *inventory, const struct sto
 
     guest->backups++;
     guest->size_bytes += row->size;
-    if (guest->newest == NULL || row->time > guest->newest->time)
+    if (guest->newest == NULL || is_better_backup(row, guest->newest))
         guest->newest = row;
 }
 

@@ -82,6 +82,7 @@ void storage_prune_mark(const struct atl_retention *retention, struct storage_ba
         retained[i] =
             (struct atl_retained){.local_time = backups[i].local_time,
                                   .protected = backups[i].mark != STORAGE_KEEP,
+                                  .is_damaged = backups[i].is_damaged,
                                   .identity = backups[i].mark == STORAGE_KEEP ? backups[i].identity : NULL};
     for (size_t first = 0, end = 1; end <= count; end++) {
         if (end < count && by_guest(&backups[first], &backups[end]) == 0)

@@ -18,6 +18,7 @@ struct storage_backup {
     int64_t time;
     int64_t local_time; /* see struct atl_retained */
     uint64_t size_bytes;
+    bool is_damaged;
     enum storage_mark mark; /* before storage_prune_mark(): not STORAGE_REMOVE */
 };
 

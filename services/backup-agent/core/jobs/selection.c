@@ -103,7 +103,7 @@ static const char *explain(const struct atl_param *option, const char *volume, b
     if (is_option(option->name, "mp") && volume[0] == '/')
         return "not a volume";
     if (is_option(option->name, "mp")) {
-        *ret_included = strstr(option->value, ",backup=1") != NULL;
+        *ret_included = strstr(option->value, ",backup=0") == NULL;
         return *ret_included ? "enabled" : "disabled";
     }
     if (!is_drive) {

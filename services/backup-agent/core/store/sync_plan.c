@@ -83,11 +83,31 @@ static void plan_repairs(const Atoll__Datastore__V1__SyncSettings *settings, str
     }
 }
 
+/* Returns the newest good snapshot of the target if only damaged ones would remain otherwise, or NULL. */
+static const struct backup_sync_entry *find_last_good(struct backup_sync_list source,
+                                                      struct backup_sync_list target)
+{
+    const struct backup_sync_entry *last = NULL;
+    bool has_damaged = false;
+    for (size_t i = 0; i < source.count; i++) {
+        const struct backup_sync_entry *copy = find_entry(target, &source.items[i]);
+        if (copy != NULL ? copy->finished && !copy->failed : source.items[i].action == BACKUP_SYNC_COPY)
+            return NULL;
+        has_damaged = has_damaged || (copy ?: &source.items[i])->failed;
+    }
+    for (size_t i = 0; has_damaged && i < target.count; i++)
+        if (target.items[i].finished && !target.items[i].failed)
+            last = &target.items[i];
+    return last;
+}
+
 static void plan_removals(struct backup_sync_list source, struct backup_sync_list target)
 {
+    const struct backup_sync_entry *last_good = find_last_good(source, target);
     for (size_t i = 0; i < target.count; i++) {
         struct backup_sync_entry *entry = &target.items[i];
-        if (entry->is_own && entry->finished && !entry->is_protected && find_entry(source, entry) == NULL)
+        if (entry != last_good && entry->is_own && entry->finished && !entry->is_protected &&
+            find_entry(source, entry) == NULL)
             entry->action = BACKUP_SYNC_REMOVE;
     }
 }

@@ -150,6 +150,20 @@ static void a_sync_copies_newer_snapshots_and_removes_only_its_own(void **state)
         assert_int_equal(target[i].action, in_target[i]);
 }
 
+static void a_sync_keeps_the_last_good_copy_while_the_source_has_only_damaged_ones(ATL_UNUSED void **state)
+{
+    struct backup_sync_entry source[] = {{.snapshot = {"vm", "1", 3}, .finished = true, .failed = true}};
+    struct backup_sync_entry target[] = {{.snapshot = {"vm", "1", 1}, .finished = true, .is_own = true},
+                                         {.snapshot = {"vm", "1", 2}, .finished = true, .is_own = true}};
+    Atoll__Datastore__V1__SyncSettings settings = pb_datastore_sync_settings();
+    pb_datastore_sync_settings_set_remove_vanished(&settings, true);
+    assert_int_equal(backup_sync_plan(&settings, (struct backup_sync_list){source, ATL_COUNT(source)},
+                                      (struct backup_sync_list){target, ATL_COUNT(target)}, NULL),
+                     ATL_OK);
+    assert_int_equal(target[0].action, BACKUP_SYNC_REMOVE);
+    assert_int_not_equal(target[1].action, BACKUP_SYNC_REMOVE);
+}
+
 static void the_time_of_a_verification_comes_from_its_upid(void **state)
 {
     (void)state;
@@ -244,6 +258,7 @@ int main(void)
         cmocka_unit_test(rights_follow_the_rules_of_the_namespaces),
         cmocka_unit_test(a_filter_includes_and_then_excludes),
         cmocka_unit_test(a_sync_copies_newer_snapshots_and_removes_only_its_own),
+        cmocka_unit_test(a_sync_keeps_the_last_good_copy_while_the_source_has_only_damaged_ones),
         cmocka_unit_test(the_time_of_a_verification_comes_from_its_upid),
         cmocka_unit_test(a_pull_keeps_all_filters_and_converts_its_rate),
         cmocka_unit_test(a_deletion_takes_one_group_without_locks_or_protections),

@@ -1,16 +1,20 @@
 /* Removes the snapshots that a retention does not keep. */
 #include "core/store/marks.h"
 #include "io/zone.h"
+#include "pure/text.h"
 #include "store/work/work.h"
 
-static const char *read_identity(const struct backup_store *store, const struct backup_ref *ref,
-                                 struct atl_arena *arena)
+/* A snapshot whose manifest cannot be read counts as damaged. */
+static void read_marks(const struct backup_store *store, const struct backup_ref *ref,
+                       struct atl_arena *arena, struct atl_retained *retained)
 {
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
-    if (backup_snapshot_read_manifest(store, ref, &manifest, NULL) != ATL_OK)
-        return NULL;
-    const char *identity = backup_marks_read(&manifest).identity;
-    return identity[0] != '\0' ? atl_arena_strdup(arena, identity) : NULL;
+    retained->is_damaged = backup_snapshot_read_manifest(store, ref, &manifest, NULL) != ATL_OK;
+    if (retained->is_damaged)
+        return;
+    const struct backup_marks marks = backup_marks_read(&manifest);
+    retained->identity = marks.identity[0] != '\0' ? atl_arena_strdup(arena, marks.identity) : NULL;
+    retained->is_damaged = atl_text_is(marks.verify_state, "failed");
 }
 
 enum atl_code backup_prune_plan(const struct backup_store *store, const struct backup_ref *group,
@@ -25,7 +29,7 @@ enum atl_code backup_prune_plan(const struct backup_store *store, const struct b
         int64_t time = snapshots->items[i].snapshot.time;
         finished[i] = backup_snapshot_is_finished(store, &snapshots->items[i]);
         marks[i].local_time = time + atl_zone_offset(time);
-        marks[i].identity = read_identity(store, &snapshots->items[i], arena);
+        read_marks(store, &snapshots->items[i], arena, &marks[i]);
         /* An unfinished snapshot must not take the place of a finished one. */
         marks[i].protected = !finished[i] || backup_snapshot_is_protected(store, &snapshots->items[i]);
     }

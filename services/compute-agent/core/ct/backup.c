@@ -25,7 +25,22 @@ static void fill_sizes(const struct compute_ct_doc *doc)
             *slot->size = compute_ct_size_text(0, doc->arena);
 }
 
-char *compute_ct_backup_config(const struct compute_ct_doc *doc)
+bool compute_ct_backup_includes(const Atoll__Lxc__V1__Mp *mp)
+{
+    return mp == NULL || !mp->has_backup || mp->backup;
+}
+
+static void mark_included(const struct compute_ct_doc *doc)
+{
+    const Atoll__Lxc__V1__Config *config = doc->now->config;
+    for (size_t i = 0; i < config->n_mp; i++) {
+        Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp != NULL && mp->volume != NULL && mp->volume[0] != '/' && compute_ct_backup_includes(mp))
+            pb_lxc_mp_set_backup(mp, true);
+    }
+}
+
+static char *write_current(const struct compute_ct_doc *doc, bool is_for_backup)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_BUF_AT_EXIT struct atl_buf sized = {0};
@@ -39,8 +54,20 @@ char *compute_ct_backup_config(const struct compute_ct_doc *doc)
         ATL_OK) /* it shared the settings */
         return atl_arena_strdup(doc->arena, saved);
     fill_sizes(&copy);
+    if (is_for_backup)
+        mark_included(&copy);
     compute_ct_doc_write(&copy, &sized);
     return atl_arena_strdup(doc->arena, sized.data ?: "");
+}
+
+char *compute_ct_current_config(const struct compute_ct_doc *doc)
+{
+    return write_current(doc, false);
+}
+
+char *compute_ct_backup_config(const struct compute_ct_doc *doc)
+{
+    return write_current(doc, true);
 }
 
 const Atoll__Lxc__V1__Mp *compute_ct_find_mp(const Atoll__Lxc__V1__Config *config, const char *slot)
@@ -66,9 +93,10 @@ void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_
 
 /* Replaces a volume of the backup by a new one of its size. A folder without a limit has the size 0, or none.
  */
-static char *renew_volume(char *volume, const char *size, const Atoll__Lxc__V1__CreateRequest *request,
+static char *renew_volume(char *volume, const char *size, const struct compute_ct_restore *restore,
                           struct atl_arena *arena)
 {
+    const Atoll__Lxc__V1__CreateRequest *request = restore->request;
     const uint64_t bytes = size != NULL ? compute_ct_size_bytes(size) : 0;
     if (volume == NULL || volume[0] == '/')
         return volume;
@@ -83,10 +111,32 @@ static char *renew_volume(char *volume, const char *size, const Atoll__Lxc__V1__
                             mib % 1024 * 10000 / 1024);
 }
 
-static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
-                                    const Atoll__Lxc__V1__CreateRequest *request, struct atl_arena *arena,
-                                    struct atl_error *err)
+/*
+ * Returns the mount point of the overwritten container that takes the place of a saved one, or NULL. A saved
+ * mount point without the setting `backup` has no files in its backup, although nobody has excluded it.
+ */
+static const Atoll__Lxc__V1__Mp *find_kept(const Atoll__Lxc__V1__Config *present,
+                                           const Atoll__Lxc__V1__Mp *saved)
 {
+    const Atoll__Lxc__V1__Mp *kept = NULL;
+    if (present == NULL || saved->has_backup || saved->volume == NULL || saved->volume[0] == '/')
+        return NULL;
+    for (size_t i = 0; i < present->n_mp; i++) {
+        const Atoll__Lxc__V1__Mp *mp = present->mp[i]->value;
+        if (mp == NULL || mp->volume == NULL || mp->volume[0] == '/')
+            continue;
+        if (atl_text_is(mp->mp, saved->mp))
+            return mp;
+        if (atl_volid_same(mp->volume, saved->volume))
+            kept = mp;
+    }
+    return kept;
+}
+
+static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config, const struct compute_ct_restore *restore,
+                                    struct atl_arena *arena, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__CreateRequest *request = restore->request;
     if (request->config != NULL && request->config->rootfs != NULL) {
         config->rootfs = NULL;
         config->n_mp = 0;
@@ -95,11 +145,16 @@ static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
     if (request->config != NULL && request->config->n_mp > 0)
         return atl_fail(err, ATL_E_INVALID, "rootfs", "give rootfs too if you restore to other mount points");
     if (config->rootfs != NULL)
-        config->rootfs->volume = renew_volume(config->rootfs->volume, config->rootfs->size, request, arena);
+        config->rootfs->volume = renew_volume(config->rootfs->volume, config->rootfs->size, restore, arena);
     for (size_t i = 0; i < config->n_mp; i++) {
         Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
-        if (mp != NULL)
-            mp->volume = renew_volume(mp->volume, mp->size, request, arena);
+        const Atoll__Lxc__V1__Mp *kept = mp != NULL ? find_kept(restore->present, mp) : NULL;
+        if (kept != NULL) {
+            Atoll__Lxc__V1__Mp *copy = config->mp[i]->value = atl_arena_copy(arena, kept, sizeof *kept);
+            copy->mp = mp->mp;
+        } else if (mp != NULL) {
+            mp->volume = renew_volume(mp->volume, mp->size, restore, arena);
+        }
     }
     return ATL_OK;
 }
@@ -127,7 +182,7 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
     struct compute_ct_doc saved;
     ATL_TRY(compute_ct_doc_read(restore->text, strlen(restore->text), arena, &saved, err));
     compute_settings_drop(&atl_msg_lxc_v1_Config, &saved.now->config->base, ATL_S_NOT_IN_RESTORE);
-    ATL_TRY(choose_volumes(saved.now->config, request, arena, err));
+    ATL_TRY(choose_volumes(saved.now->config, restore, arena, err));
     Atoll__Lxc__V1__Config *config = saved.now->config;
     for (size_t i = 0; request->unique && i < config->n_net; i++)
         if (config->net[i]->value != NULL)
@@ -149,17 +204,22 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
     return ATL_OK;
 }
 
-static const char *explain_loss(const Atoll__Lxc__V1__Config *saved, const char *slot, bool is_replaced)
+static const char *explain_loss(const struct compute_ct_restore *restore, const Atoll__Lxc__V1__Config *saved,
+                                const char *slot)
 {
+    const Atoll__Lxc__V1__Config *given = restore->request->config;
+    const bool is_replaced = given != NULL && given->rootfs != NULL;
     const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(saved, slot);
     if (atl_text_begins(slot, "unused"))
         return "does not come back: backups have no data of unused volumes";
     if (mp == NULL)
         return NULL;
-    if (!mp->backup)
-        return is_replaced ? "does not come back: the backup has no files of it (no backup=1)"
-                           : "comes back empty: the backup has no files of it (no backup=1)";
-    return is_replaced ? "is replaced by the volumes of the request, which get its files" : NULL;
+    if (mp->backup)
+        return is_replaced ? "is replaced by the volumes of the request, which get its files" : NULL;
+    if (is_replaced)
+        return "does not come back: the backup has no files of it";
+    return find_kept(restore->present, mp) != NULL ? "keeps its present files: the backup has no files of it"
+                                                   : "comes back empty: the backup has no files of it";
 }
 
 char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, struct atl_arena *arena,
@@ -174,8 +234,7 @@ char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, stru
         return NULL;
     for (const struct compute_ct_slot *slot = compute_ct_slots(saved.now->config, arena); slot->name != NULL;
          slot++) {
-        const char *loss =
-            explain_loss(saved.now->config, slot->name, given != NULL && given->rootfs != NULL);
+        const char *loss = explain_loss(restore, saved.now->config, slot->name);
         if (loss == NULL)
             continue;
         ATL_APPEND(arena, remarks, *ret_count, &capacity,
@@ -193,6 +252,16 @@ char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, stru
                        slot->index, slot->value->volume));
     }
     return remarks;
+}
+
+bool compute_ct_restore_keeps(const Atoll__Lxc__V1__Config *old, const Atoll__Lxc__V1__Config *restored,
+                              const char *slot)
+{
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(old, slot);
+    const Atoll__Lxc__V1__Mp *next = compute_ct_find_mp(restored, slot);
+    if (mp == NULL)
+        return strcmp(slot, "rootfs") != 0;
+    return mp->has_backup ? !mp->backup : next == NULL || !next->backup || !atl_text_is(next->mp, mp->mp);
 }
 
 const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
@@ -269,7 +338,8 @@ static const char *reuse_volume(const struct compute_ct_doc *present, uint32_t v
     char *old = compute_ct_slot_volume(present, slot);
     const char *storage = NULL;
     uint64_t bytes = 0;
-    if (old == NULL || atl_volid_owner(old) != vmid || (mp != NULL && !mp->backup))
+    if (old == NULL || atl_volid_owner(old) != vmid ||
+        compute_ct_restore_keeps(config, next->now->config, slot))
         return "the container has no such volume that backups include";
     if (strstr(old, ":base") != NULL || strstr(old, "/base") != NULL)
         return "the volume is a linked clone, or the base of one";

@@ -6,7 +6,14 @@
 #include "core/ct/doc.h"
 
 /* Returns the current settings without lock, snapshots and pending changes, in the document's arena. */
+char *compute_ct_current_config(const struct compute_ct_doc *doc);
+/*
+ * Returns the same for a backup: each volume that the backup includes has backup=1. In the settings of a
+ * backup, a mount point without backup=1 therefore has no files.
+ */
 char *compute_ct_backup_config(const struct compute_ct_doc *doc);
+/* True if a new backup includes the volume of a mount point. mp NULL: the root. */
+bool compute_ct_backup_includes(const Atoll__Lxc__V1__Mp *mp);
 
 /* Returns the mount point in a slot such as "mp0"; NULL for "rootfs". */
 const Atoll__Lxc__V1__Mp *compute_ct_find_mp(const Atoll__Lxc__V1__Config *config, const char *slot);
@@ -17,15 +24,17 @@ void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_
 struct compute_ct_restore {
     const char *text; /* the configuration in the backup; not trusted */
     const Atoll__Lxc__V1__CreateRequest *request;
-    bool keeps_raw;        /* the caller may set raw lxc.* keys */
-    const uint8_t *random; /* COMPUTE_CT_RANDOM bytes */
+    const Atoll__Lxc__V1__Config *present; /* of the overwritten container; NULL: the id is free */
+    bool keeps_raw;                        /* the caller may set raw lxc.* keys */
+    const uint8_t *random;                 /* COMPUTE_CT_RANDOM bytes */
     const char *mac_prefix;
 };
 
 /*
- * Builds the file of a restored container. Its volumes are STORAGE:SIZE, host paths, or those of the request.
- * The caller must check it like the settings of a creation. ret_dropped: the keys of the lines that were left
- * out, NULL-terminated. Errors: ATL_E_INVALID and ATL_E_UNIMPLEMENTED, with the setting.
+ * Builds the file of a restored container. Its volumes are STORAGE:SIZE, host paths, those of the request,
+ * or present ones that the backup lacks. The caller must check it like the settings of a creation.
+ * ret_dropped: the keys of the lines that were left out, NULL-terminated. Errors: ATL_E_INVALID and
+ * ATL_E_UNIMPLEMENTED, with the setting.
  */
 ATL_MUST_CHECK enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore,
                                                     struct atl_arena *arena, struct compute_ct_doc *ret_doc,
@@ -34,6 +43,10 @@ ATL_MUST_CHECK enum atl_code compute_ct_restore_doc(const struct compute_ct_rest
 /* Lists a line for each volume of the backup's configuration that does not come back with its files. */
 char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, struct atl_arena *arena,
                                   size_t *ret_count);
+
+/* True if the volume in a slot of `old` must outlive the restore, because the backup may lack its files. */
+bool compute_ct_restore_keeps(const Atoll__Lxc__V1__Config *old, const Atoll__Lxc__V1__Config *restored,
+                              const char *slot);
 
 /* Returns " SNAPSHOT VOLUME" for each snapshot of `old` on a volume that `doc` keeps, and their number. */
 const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,

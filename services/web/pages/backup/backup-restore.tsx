@@ -17,6 +17,7 @@ import { closePanel } from '../../forms/panel';
 import { Radios } from '../../forms/radios';
 import type { FormNote, FormSpec } from '../../forms/use-form';
 import { confirm } from '../../ui/dialog';
+import { Note } from '../../ui/note';
 import { Facts, Loaded } from '../../ui/parts';
 import { keepFirewall, previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/backups';
@@ -159,6 +160,7 @@ function RestoreForm(plan: Plan) {
             choices={{ storage: storageChoices(node, isVm ? 'images' : 'rootdir') }}
             onClose={closePanel}
         >
+            {(backup.verification as Row | undefined)?.state === 'failed' && <Note text={t('isDamaged')} />}
             <SavedFacts {...plan} />
         </Form>
     );

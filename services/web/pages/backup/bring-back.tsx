@@ -80,6 +80,7 @@ function ReturnForm({ row, saved, freeId }: { row: SavedGuest; saved: SavedGuest
         ...(row.bin ? [{ value: BIN, label: t('fromBin') }] : []),
         ...saved.map((backup) => ({ value: backup.volid ?? '', label: sourceOf(backup) })),
     ];
+    const good = saved.find(({ verification }) => verification !== 'failed');
     const content = row.type === 'lxc' ? 'rootdir' : 'images';
     const nodeOf = (volid: string) => saved.find((backup) => backup.volid === volid)?.node ?? '';
     return (
@@ -91,7 +92,7 @@ function ReturnForm({ row, saved, freeId }: { row: SavedGuest; saved: SavedGuest
             extra={{ source: { type: 'string' } }}
             only={['source', 'newid', 'storage', 'target']}
             first={['source', 'newid', 'storage']}
-            initial={{ source: sources[0]?.value ?? '', newid: freeId }}
+            initial={{ source: row.bin ? BIN : ((good ?? saved[0])?.volid ?? ''), newid: freeId }}
             needed={() => ['source', 'newid']}
             absent={({ source }) => [
                 ...(source === BIN ? ['storage'] : []),

@@ -61,7 +61,7 @@ function describeDisk(guest: Guest, name: string, value: string): string {
     if (isCd(value)) return volume === 'none' ? t('emptyDrive') : volume.replace(/^[^/]*:iso\//, '');
     const bytes = sizeBytes(parts.size ?? '');
     const isOwn = ownDisks({ [name]: value }).length > 0;
-    const isLeftOut = stemOf(name) === 'mp' ? !isOn(parts.backup) : parts.backup === '0';
+    const isLeftOut = parts.backup === '0';
     return line(
         bytes && isOwn ? t('sizeOn', { size: formatBytes(bytes), storage }) : volume,
         parts.mp && t('at', { path: parts.mp }),

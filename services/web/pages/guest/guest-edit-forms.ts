@@ -122,7 +122,7 @@ function diskForm(guest: Guest, name: string, config: Values): Design {
         ...(stem === 'ide' || stem === 'sata' ? ['iothread', 'ro'] : []),
     ];
     const isOwn = ownDisks({ [name]: config[name] }).length > 0;
-    const backup = { type: 'boolean', default: stem !== 'mp' } as const;
+    const backup = { type: 'boolean', default: true } as const;
     const size = sizeInput(guest, name, config);
     const hasBackup = /^(ide|sata|scsi|virtio|mp)$/.test(stem);
     return {
