@@ -246,7 +246,7 @@ def show_end(node, rest):
     print(f"""
 Try next (the first line sets the variables for the others):
   set -a; . {shlex.quote(os.path.relpath(node.env_file, layout.TOP))}; set +a
-  {atoll} cluster resources
+  {atoll} cluster resource list
   {atoll} vm agent interface list {guests.VM}
   {atoll} ct shutdown {guests.CT} && {atoll} ct start {guests.CT}
   curl --cacert "$ATOLL_CACERT" -H "Authorization: PVEAPIToken=$ATOLL_TOKEN" "$ATOLL_URL/api2/json/nodes"

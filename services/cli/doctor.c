@@ -34,7 +34,7 @@ static enum atl_code fetch(const struct cli_transport *transport, const struct a
 void cli_print_cluster_warnings(const struct cli_transport *transport)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_error ignored = {0}; /* an older node has no warnings */
+    struct atl_error ignored = {0}; /* the warnings only add to the status */
     ProtobufCMessage *output = NULL;
     if (fetch(transport, &atl_rpc_cluster_v1_Warnings_ListWarnings, &arena, &output, &ignored) != ATL_OK)
         return;

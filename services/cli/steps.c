@@ -100,7 +100,7 @@ char *cli_upid_of(struct atl_arena *arena, const char *json)
     return atl_arena_strndup(arena, json + 1, length - 2);
 }
 
-/* Waits for the task's end, or for more lines. Proxmox VE and older nodes refuse that, and are polled. */
+/* Waits for the task's end, or for more lines. Proxmox VE refuses that, and is polled. */
 static enum atl_code await_status(const struct cli_transport *transport, const char *node, const char *upid,
                                   struct log *log, struct atl_buf *json, struct atl_error *err)
 {

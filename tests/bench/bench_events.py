@@ -42,7 +42,7 @@ class Reader(threading.Thread):
 def rename(env: NodeEnv, vmids: range, name: str) -> None:
     content = f"memory: 64\nname: {name}\n".encode().hex()
     operations = [f"--operation=kind=put,path=nodes/{env.name}/qemu-server/{vmid}.conf,content={content}" for vmid in vmids]
-    env.atoll("store", "txn", *operations)
+    env.atoll("store", "transact", *operations)
 
 
 def measure(env: NodeEnv, guests: int, rounds: int) -> None:

@@ -26,7 +26,7 @@ def measure(env: NodeEnv, count: int) -> None:
                  lambda: [row["status"] for row in env.rest.get(f"/nodes/{env.name}/qemu")] == ["running"] * count, 0.5)
     time.sleep(LRM_POLL_S)  # these guests have no storage, so ha-lrm must not try to start them
     resources = "".join(f"vm: {FIRST_VMID + i}\n\n" for i in range(count))
-    env.atoll("store", "txn", "--operation", f"kind=put,path=ha/resources.cfg,content={resources.encode().hex()}")
+    env.atoll("store", "transact", "--operation", f"kind=put,path=ha/resources.cfg,content={resources.encode().hex()}")
     times = []
 
     def all_started() -> bool:

@@ -127,7 +127,7 @@ class Addresses(VnetCase):
         run_task(self.rest, 1, "qemu/309/snapshot", snapname="old")
         self.rest.put("/nodes/n1/qemu/309/config", delete="net0")
         self.assertIn("in use by VM 309 (net0 in snapshot old)",
-                      self.testbed.atoll(1, "network", "destroy", "hand", check=False).stderr)
+                      self.testbed.atoll(1, "network", "delete", "hand", check=False).stderr)
         self.rest.wait(self.rest.delete("/nodes/n1/qemu/309"))
 
     def test_4_ipv6_by_dhcp_and_by_advertisement(self) -> None:

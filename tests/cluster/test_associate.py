@@ -158,7 +158,7 @@ class AssociateCase(unittest.TestCase):
             return False
 
     def test_01_a_token_is_valid_for_one_name(self):
-        token = json.loads(self.atoll(1, "cluster", "associate", "add", HOST).stdout)
+        token = json.loads(self.atoll(1, "cluster", "associate", "create", HOST).stdout)
         self.assertIn("not valid", self.host.join(token, "front2").stderr)
         secret = token.rsplit("/", 1)[1]
         with self.assertRaisesRegex(ApiError, "not valid"):
@@ -249,7 +249,7 @@ class AssociateCase(unittest.TestCase):
 
     def test_08_it_is_refused_at_once_after_removal(self):
         self.assertTrue(self.works("/cluster/resources"))
-        self.atoll(2, "cluster", "associate", "remove", HOST)
+        self.atoll(2, "cluster", "associate", "delete", HOST)
         began = time.monotonic()
         self.assertTrue(wait_until(10, lambda: not self.works("/cluster/resources"), 0.05))
         print(f"\nrefused {time.monotonic() - began:.2f} s after its removal", file=sys.stderr)
@@ -285,7 +285,8 @@ class AssociateCase(unittest.TestCase):
                    "other nodes' answers": Poller(lambda n: self.host.rest(10).get(f"/nodes/n{n % 2 + 1}/version")),
                    "writes": Poller(lambda n: self.host.rest(10).post("/pools", poolid=f"change-{n}"))}
         began = time.monotonic()
-        self.assertTrue(wait_until(30, lambda: self.atoll(1, "cluster", "remove", "n3", check=False).returncode == 0, 1))
+        self.assertTrue(wait_until(30, lambda: self.atoll(1, "cluster", "member", "delete", "n3", check=False).returncode == 0,
+                                   1))
         try:
             self.assertTrue(wait_until(90, lambda: self.secrets() == "done", 0.2), self.secrets())
             print(f"\nthe secrets were changed in {time.monotonic() - began:.1f} s", file=sys.stderr)

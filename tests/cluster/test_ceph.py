@@ -168,8 +168,8 @@ class Ceph(unittest.TestCase):
         upid = self.rest.post(SETUP, nodes="n2,n3")  # n1 has a free disk
         wait_for_api("the remedy", 2 * LIMIT_S, lambda: "osd delete 3 --cleanup 1" in task_log(self.rest, 3, upid))
         self.rest.delete(f"/nodes/n3/tasks/{upid}")
-        self.testbed.atoll(3, "ceph", "out", "3")
-        self.testbed.atoll(3, "ceph", "destroy-osd", "3", "--cleanup", "1")
+        self.testbed.atoll(3, "ceph", "osd", "out", "3")
+        self.testbed.atoll(3, "ceph", "osd", "delete", "3", "--cleanup", "1")
         self.do("post", SETUP, nodes="n2,n3")
         self.assertEqual(len(self.rest.get("/cluster/ceph/osds")), 3)
 

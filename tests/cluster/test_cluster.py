@@ -207,7 +207,7 @@ class ClusterCase(WriteProbe, unittest.TestCase):
     def remove_node(self, which):
         self.testbed.power_off(which)
         self.assertTrue(wait_until(20, lambda: not self.status(1)[1][f"n{which}"]["online"]))
-        self.atoll(1, "cluster", "remove", f"n{which}")
+        self.atoll(1, "cluster", "member", "delete", f"n{which}")
         self.wait_secrets()
         self.testbed.power_on(which)  # the other nodes now reject it
         self.atoll(which, "cluster", "leave", "--force", "1")
@@ -228,7 +228,7 @@ class ClusterCase(WriteProbe, unittest.TestCase):
     def test_07_join_with_a_password(self):
         info = self.rest(1).get("/cluster/config/join")
         fingerprint = next(row["pve_fp"] for row in info["nodelist"] if row["name"] == "n1")
-        done = self.atoll(3, "cluster", "join-with-password", self.testbed.address(1), "--fingerprint", fingerprint,
+        done = self.atoll(3, "cluster", "password", "join", self.testbed.address(1), "--fingerprint", fingerprint,
                           "--username", "admin@pve", "--password", "-", "--link0", self.testbed.address(3),
                           text_in=self.testbed.state["password"] + "\n")
         self.assertIn("this node is in the cluster", done.stdout)
@@ -452,7 +452,7 @@ class ClusterCase(WriteProbe, unittest.TestCase):
         self.assertEqual(self.files(3), old)
         self.assertIn(b"$", self.decrypt_shadow(old["priv.key"]))
         self.assertTrue(wait_until(20, lambda: not self.status(1)[1]["n3"]["online"]))
-        self.atoll(1, "cluster", "remove", "n3")
+        self.atoll(1, "cluster", "member", "delete", "n3")
         print(f"\nshared secrets changed in {self.wait_secrets():.1f} s", file=sys.stderr)
         self.check_nothing_old_is_left(old)
         self.testbed.power_on(3)
@@ -534,7 +534,7 @@ class ClusterCase(WriteProbe, unittest.TestCase):
 
     def test_22_a_dead_node_with_guests(self):
         """Its guests stay in the tree and belong to it again when it rejoins with an empty configuration."""
-        self.atoll(1, "cluster", "remove", "n2", "--force", "1")
+        self.atoll(1, "cluster", "member", "delete", "n2", "--force", "1")
         self.wait_secrets()
         self.assertEqual({row["node"] for row in self.rest(1).get("/cluster/config/nodes")}, {"n1", "n3"})
         rows = {row["vmid"]: row for row in self.rest(1).get("/cluster/resources?type=vm")}

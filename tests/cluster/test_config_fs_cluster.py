@@ -85,7 +85,7 @@ class Lost(unittest.TestCase):
 
         testbed.power_on(3)
         self.wait_for_members(3)
-        testbed.atoll(1, "ha", "add", "vm:102")
+        testbed.atoll(1, "ha", "resource", "create", "vm:102")
         wait_for("HA to start the guest", 120, lambda: ":running:" in shell(1, "grep vm/102: .rrd"))
         testbed.power_off(3)
         wait_for("the recovery", 120, lambda: "102" not in shell(1, "ls nodes/n3/qemu-server"))

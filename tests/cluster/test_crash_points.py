@@ -108,7 +108,7 @@ class CrashPoints(unittest.TestCase):
         self.fail(f"{words[1]} on n{which} did not succeed: {result.stderr if result else 'it was not tried'}")
 
     def token(self):
-        return wait_until(30, lambda: self.atoll(1, "cluster", "token", check=False).stdout.strip().strip('"'), 0.3)
+        return wait_until(30, lambda: self.atoll(1, "cluster", "token", "create", check=False).stdout.strip().strip('"'), 0.3)
 
     def create(self):
         self.repeat_until(1, "cluster", "create", "demo", "--link0", self.testbed.address(1),
@@ -154,10 +154,10 @@ class CrashPoints(unittest.TestCase):
         self.testbed.power_off(3)
         self.assertTrue(wait_until(30, lambda: self.status(1)[1] == {"n1", "n2"}, 0.2))
         self.arm(armed, point)
-        self.atoll(1, "cluster", "remove", "n3", check=False)
+        self.atoll(1, "cluster", "member", "delete", "n3", check=False)
         self.assertTrue(wait_until(60, lambda: self.fired(armed), 0.1), f"'{point}' was not reached")
-        self.repeat_until(1, "cluster", "remove", "n3", done=lambda: self.is_healthy(1, {"n1", "n2"}) and "n3" not in
-                          self.atoll(1, "cluster", "members", check=False).stdout)
+        self.repeat_until(1, "cluster", "member", "delete", "n3", done=lambda: self.is_healthy(1, {"n1", "n2"}) and "n3" not in
+                          self.atoll(1, "cluster", "member", "list", check=False).stdout)
         self.wait_healthy({"n1", "n2"})
         self.testbed.power_on(3)
 
@@ -168,7 +168,7 @@ class CrashPoints(unittest.TestCase):
 
     def add_witness(self):
         """Creates a join token and joins with it on the witness, as an operator does."""
-        word = self.atoll(1, "cluster", "witness", "add", self.witness.address, check=False).stdout.strip().strip('"')
+        word = self.atoll(1, "cluster", "witness", "create", self.witness.address, check=False).stdout.strip().strip('"')
         if word:
             self.witness.join(word, check=False)
 
@@ -180,7 +180,7 @@ class CrashPoints(unittest.TestCase):
         self.assertTrue(wait_until(120, comes, 0.5), self.atoll(1, "cluster", "witness", "status", check=False).stdout)
 
     def remove_witness(self):
-        self.repeat_until(1, "cluster", "witness", "remove", done=lambda: self.is_healthy(1, {"n1", "n2"}) and json.loads(
+        self.repeat_until(1, "cluster", "witness", "delete", done=lambda: self.is_healthy(1, {"n1", "n2"}) and json.loads(
             self.atoll(1, "cluster", "witness", "status", "--output", "json").stdout) == {})
 
     def start_witness(self):
@@ -197,7 +197,7 @@ class CrashPoints(unittest.TestCase):
         if point in ("witness-removed", "witness-forgotten"):
             self.ensure_witness()
             self.arm(1, point)
-            self.repeat_until(1, "cluster", "witness", "remove", done=lambda: self.fired(1))
+            self.repeat_until(1, "cluster", "witness", "delete", done=lambda: self.fired(1))
             self.remove_witness()
         else:
             self.arm(1, point)
@@ -211,7 +211,7 @@ class CrashPoints(unittest.TestCase):
     # --- crash points on the witness ---
 
     def witness_token(self):
-        return wait_until(30, lambda: self.atoll(1, "cluster", "witness", "add", self.witness.address,
+        return wait_until(30, lambda: self.atoll(1, "cluster", "witness", "create", self.witness.address,
                                                  check=False).stdout.strip().strip('"'), 0.3)
 
     def witness_is_clean(self):

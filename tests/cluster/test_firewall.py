@@ -120,7 +120,7 @@ class Firewall(VnetCase):
         text = self.testbed.atoll(1, "store", "show", path).stdout
         service = f"{self.testbed.node(1).run_dir}/sv/atoll-sdn-agent"
         self.sh(1, f"sv -w 30 down {service}")
-        self.testbed.atoll(1, "store", "txn", f"--operation=kind=delete,path={path}")
+        self.testbed.atoll(1, "store", "transact", f"--operation=kind=delete,path={path}")
         self.store(path, text)
         self.sh(1, f"sv up {service}")
         wait_for_api("the agent", 30, lambda: self.rest.get(f"{WEB}/status"))
@@ -249,7 +249,7 @@ class Firewall(VnetCase):
 
     def test_03_a_set_follows_tags_and_filters_stop_spoofing(self) -> None:
         self.addCleanup(self.clear_rules, WEB)
-        added = self.testbed.atoll(1, "firewall", "ct-rule-add", "201", "--type", "in", "--action", "ACCEPT",
+        added = self.testbed.atoll(1, "firewall", "ct", "rule", "create", "201", "--type", "in", "--action", "ACCEPT",
                                    "--source", "+tag/front", "--enable", "1")
         self.assertIn("no guest belongs to +tag/front", added.stderr)
         self.assertEqual(self.connect("10.30.0.1", 22), "silent")
@@ -284,7 +284,8 @@ class Firewall(VnetCase):
         self.assertEqual(use("IN ACCEPT -dport 22\nIN DROP -p tcp -dport 22\n", "protected"), ["silent", "refused"])
         self.assertEqual(use("IN DROP -p tcp -dprot 22\n", "error"), ["silent", "refused"])
         self.assertEqual(self.rest.get(f"{WEB}/status")["faults"], ["firewall/201.fw:5: '-dprot': unknown option"])
-        added = self.testbed.atoll(2, "firewall", "ct-rule-add", "201", "--type", "in", "--action", "DROP", "--enable", "1")
+        added = self.testbed.atoll(2, "firewall", "ct", "rule", "create", "201", "--type", "in", "--action", "DROP", "--enable",
+                                   "1")
         self.assertIn("the change may not be in force", added.stderr)
         self.testbed.kill(1, "sdn-agent")
         wait_for_api("the agent", 30, lambda: self.rest.get(f"{WEB}/status"))
@@ -459,11 +460,11 @@ class Firewall(VnetCase):
         for port, pos in ((1, "0"), (2, "1"), (3, "last"), (4, "at:1")):
             self.add_rule(place, "DROP", source="+blocked", proto="tcp", dport=port, pos=pos)
         options = ("--type", "in", "--action", "DROP", "--proto", "tcp", "--pos", "2", "--dport")
-        self.testbed.atoll(1, "firewall", "node-rule-add", "--node", "n1", *options, "5")
+        self.testbed.atoll(1, "firewall", "node", "rule", "create", "--node", "n1", *options, "5")
         self.testbed.atoll(1, "api", "post", f"{place}/rules", *options, "6")
         remote = {"ATOLL_HOST": self.testbed.node(1).url, "ATOLL_TOKEN": self.testbed.state["tokens"]["1"],
                   "ATOLL_CACERT": self.testbed.state["cacert"]["1"]}
-        run(binary("atoll"), "firewall", "node-rule-add", "--node", "n1", *options, "7", env=remote)
+        run(binary("atoll"), "firewall", "node", "rule", "create", "--node", "n1", *options, "7", env=remote)
         self.assertEqual("".join(row["dport"] for row in self.rest.get(f"{place}/rules")), "6274513")
         self.assertEqual((self.rest.get(f"{place}/rules")[1]["pos"], self.rest.get(f"{place}/rules/1")["pos"]), (1, "1"))
         with self.assertRaisesRegex(ApiError, "'blocked' is in use by nodes/n1/host.fw"):
@@ -542,7 +543,7 @@ class Firewall(VnetCase):
         for guest in (place, "/nodes/n2/qemu/223"):
             self.rest.wait(self.rest.delete(guest))
         wait_for("the release", 20, lambda: not holders(self.rest))
-        self.testbed.atoll(1, "network", "destroy", "both")
+        self.testbed.atoll(1, "network", "delete", "both")
         self.assertEqual([row["path"] for row in self.rest.get("/access/acl") if row["ugid"] == "al@pve"], ["/pool/alpha"])
         self.assertNotIn("both.fw", self.testbed.atoll(1, "store", "list").stdout)
 

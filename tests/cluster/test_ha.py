@@ -172,7 +172,7 @@ class Ha(HaStatus, unittest.TestCase):
         with self.assertRaises(ApiError) as caught:
             self.rest().post("/cluster/ha/resources", sid="vm:999")
         self.assertIn("there is no guest 999", str(caught.exception))
-        self.testbed.atoll(2, "ha", "add", SID, "--max-relocate", "3", "--comment", "kept")
+        self.testbed.atoll(2, "ha", "resource", "create", SID, "--max-relocate", "3", "--comment", "kept")
         row = self.wait_state("started")
         self.assertEqual((row["node"], row["request_state"], row["max_relocate"]), ("n1", "started", 3))
         self.assertEqual(self.home(), 1)
@@ -373,7 +373,7 @@ class Ha(HaStatus, unittest.TestCase):
     def test_08_a_guest_is_removed_from_ha(self):
         home = self.home()
         pid = machines_of(self.testbed, home)
-        self.testbed.atoll(1, "ha", "remove", SID)
+        self.testbed.atoll(1, "ha", "resource", "delete", SID)
         self.assertTrue(wait_until(30, lambda: self.testbed.watchdog_events()[-1]["what"] == "disarmed", 0.2),
                         self.testbed.watchdog_events()[-5:])
         self.assertEqual(machines_of(self.testbed, home), pid, "it was disturbed")

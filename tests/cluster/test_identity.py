@@ -40,7 +40,7 @@ class Identity(unittest.TestCase):
 
     def test_a_code_works_once_in_the_whole_cluster(self) -> None:
         self.testbed.rest(1).post("/access/users", userid=USER, password=PASSWORD)
-        uri = json.loads(self.testbed.atoll(1, "access", "add-factor", USER, "--type", "totp").stdout)["challenge"]
+        uri = json.loads(self.testbed.atoll(1, "access", "factor", "create", USER, "--type", "totp").stdout)["challenge"]
         admin = self.testbed.rest(1)
         admin.token = None
         admin.login(USER, PASSWORD)

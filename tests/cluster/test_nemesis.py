@@ -61,7 +61,7 @@ class Client(threading.Thread):
 
     def write(self, key, value):
         begin = time.monotonic()
-        answer, why = self.atoll("store", "txn", "--operation", f"kind=put,path={key},content={value.encode().hex()}")
+        answer, why = self.atoll("store", "transact", "--operation", f"kind=put,path={key},content={value.encode().hex()}")
         if answer is not None:
             self.history.append(Op(key, "write", begin, time.monotonic(), value=value, client=self.name_))
             self.answered += 1
@@ -74,7 +74,7 @@ class Client(threading.Thread):
 
     def read(self, key):
         begin = time.monotonic()
-        answer, why = self.atoll("store", "get", "--path", key, "--linearizable", "1", "--output", "json")
+        answer, why = self.atoll("store", "read", "--path", key, "--linearizable", "1", "--output", "json")
         value = None
         if answer is not None:
             value = bytes.fromhex(json.loads(answer)["file"]["content"]).decode()
@@ -142,7 +142,7 @@ class Nemesis(unittest.TestCase):
         """Returns the value that all nodes read, or None while they differ."""
         seen = set()
         for which in (1, 2, 3):
-            answer, _ = Client(self.testbed, which, 0, 0).atoll("store", "get", "--path", key, "--output", "json")
+            answer, _ = Client(self.testbed, which, 0, 0).atoll("store", "read", "--path", key, "--output", "json")
             seen.add(json.loads(answer)["file"]["content"] if answer else f"nothing at n{which}")
         return seen.pop() if len(seen) == 1 else None
 

@@ -50,7 +50,7 @@ class References(unittest.TestCase):
         self.testbed.power_off(3)
         self.assertTrue(wait_until(60, lambda: "offline" in [row["status"] for row in self.rest.get("/nodes")]))
         self.assertTrue(wait_until(60, self.is_writable))
-        self.assertIn("no longer names node 'n3'", self.testbed.atoll(1, "cluster", "remove", "n3").stderr)
+        self.assertIn("no longer names node 'n3'", self.testbed.atoll(1, "cluster", "member", "delete", "n3").stderr)
 
         listed = {row["user"] for row in self.rest.get("/cluster/check")["dangling"] if row["kind"] == "node"}
         for mark, case, is_alone in cases:

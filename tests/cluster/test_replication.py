@@ -435,9 +435,9 @@ class Replication(HaStatus, unittest.TestCase):
         self.testbed.exec(1, "sh", "-c", script, check=False)
 
     def test_8_high_availability_starts_the_replica(self) -> None:
-        self.testbed.atoll(3, "ha", "add", self.SID)
+        self.testbed.atoll(3, "ha", "resource", "create", self.SID)
         self.wait_state("started")
-        self.testbed.atoll(3, "ha", "add", f"ct:{CT}")
+        self.testbed.atoll(3, "ha", "resource", "create", f"ct:{CT}")
         wait_for_api("the container under HA", LIMIT_S, lambda: self.ha_container() == ("n2", "started"))
         self.wait_nodes_online(3, LIMIT_S)
         disk = self.rest().get(f"/nodes/n2/qemu/{VM}/config")[DATA[1]]
@@ -474,7 +474,7 @@ class Replication(HaStatus, unittest.TestCase):
         self.testbed.atoll(1, "replication", "delete", CT_JOB)
         wait_for_api("the removal of the job", LIMIT_S, lambda: self.rest().get("/cluster/replication") == [])
         self.assertEqual([name for name in self.files(2, VM) if "-kept-" not in name], [])
-        self.testbed.atoll(1, "ha", "remove", self.SID)
+        self.testbed.atoll(1, "ha", "resource", "delete", self.SID)
         wait_for_api("the end of HA", LIMIT_S, lambda: self.resource_row() is None)
         self.task(1, VM, "status/stop")
         info = json.loads(self.testbed.exec(1, "qemu-img", "info", "-U", "--output", "json", self.path(VM, DATA[0])).stdout)

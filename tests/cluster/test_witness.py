@@ -88,7 +88,7 @@ class WitnessCase(WriteProbe, unittest.TestCase):
     def add(self, which=1):
         """Adds the witness. Retries the token request, because etcd or corosync restarts after a membership change."""
         def token():
-            done = self.atoll(which, "cluster", "witness", "add", self.witness.address, check=False)
+            done = self.atoll(which, "cluster", "witness", "create", self.witness.address, check=False)
             self.assertTrue(done.returncode == 0 or NO_QUORUM in done.stderr, done.stderr)
             return done.stdout
         return self.witness.join(json.loads(wait_until(10, token, 0.3)))
@@ -332,7 +332,7 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         kept = self.save()
         wait_until(30, lambda: len(self.speaks_to_etcd(kept)) == 6, 0.5)  # the nodes may have just reconnected
         self.assertEqual(len(self.speaks_to_etcd(kept)), 6)
-        self.assertTrue(wait_until(30, lambda: self.atoll(2, "cluster", "witness", "remove", check=False).returncode == 0, 1))
+        self.assertTrue(wait_until(30, lambda: self.atoll(2, "cluster", "witness", "delete", check=False).returncode == 0, 1))
         wait_until(10, lambda: self.rest(1).get("/cluster/config/qdevice") == {}, 0.1)  # n1 sees n2's change a moment later
         self.assertEqual(self.rest(1).get("/cluster/config/qdevice"), {})
         self.wait_secrets()
@@ -346,7 +346,8 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         self.add(1)
         self.wait_healthy()
         self.testbed.power_off(2)
-        self.assertTrue(wait_until(30, lambda: self.atoll(1, "cluster", "remove", "n2", check=False).returncode == 0, 1))
+        self.assertTrue(wait_until(30, lambda: self.atoll(1, "cluster", "member", "delete", "n2", check=False).returncode == 0,
+                                   1))
         self.assertTrue(wait_until(60, lambda: self.members(1) == {"n1": False}, 0.3), self.members(1))
         self.wait_secrets()
         self.assertTrue(wait_until(20, lambda: self.cluster(1)["quorate"], 0.3))

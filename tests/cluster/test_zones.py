@@ -146,7 +146,7 @@ class Zones(VnetCase):
         self.assertIn(cause, self.testbed.atoll(1, "cluster", "check", check=False).stdout)
 
     def store_resource(self, text: str) -> None:
-        """These nodes have no watchdog, so `ha add` would refuse the guest."""
+        """These nodes have no watchdog, so `ha resource create` would refuse the guest."""
         self.testbed.atoll(1, "store", "put", "ha/resources.cfg", "-", text_in=text or "\n")
 
     def test_8_a_node_that_was_down_catches_up(self) -> None:

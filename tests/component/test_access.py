@@ -96,11 +96,11 @@ class Access(unittest.TestCase):
             return list(pool.map(lambda call: self.refused(401, call), calls))
 
     def put_file(self, path: str, content: bytes) -> None:
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path={path},content={content.hex()}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path={path},content={content.hex()}")
 
     def append(self, path: str, text: str) -> None:
         """Adds lines to a file of the tree until the test ends."""
-        found = json.loads(self.env.atoll("store", "get", "--path", path, "--output", "json").stdout)
+        found = json.loads(self.env.atoll("store", "read", "--path", path, "--output", "json").stdout)
         before = bytes.fromhex(found["file"]["content"])
         self.addCleanup(self.put_file, path, before)
         self.put_file(path, before + text.encode())
@@ -120,8 +120,8 @@ class Access(unittest.TestCase):
         self.append("user.cfg", "user:typed@pve:maybe:0:\n")
         self.put_file("domains.cfg", b"pve: pve\n\tcolour blue\n")
         self.addCleanup(self.put_file, "domains.cfg", b"\n")
-        self.assertRegex(self.env.atoll("access", "users").stderr, r"user.cfg\D+\d+.*maybe")
-        self.assertRegex(self.env.atoll("access", "domain", "pve").stderr, r"domains.cfg\D+2.*colour")
+        self.assertRegex(self.env.atoll("access", "user", "list").stderr, r"user.cfg\D+\d+.*maybe")
+        self.assertRegex(self.env.atoll("access", "realm", "show", "pve").stderr, r"domains.cfg\D+2.*colour")
 
     def test_answers_have_the_keys_and_types_that_clients_read(self) -> None:
         for line in ("group add web -comment c", "role add Web -privs VM.Audit", "role modify Web -privs VM.Console -append 1",
@@ -244,8 +244,8 @@ class Access(unittest.TestCase):
 
     def test_groups_and_roles(self) -> None:
         rest = self.user("anna@pve")
-        self.env.atoll("access", "create-group", "--groupid", "ops")
-        self.env.atoll("access", "create-role", "--roleid", "Look", "--privs", "VM.Audit VM.Monitor")
+        self.env.atoll("access", "group", "create", "--groupid", "ops")
+        self.env.atoll("access", "role", "create", "--roleid", "Look", "--privs", "VM.Audit VM.Monitor")
         self.assertEqual(self.rest.get("/access/groups/ops"), {"members": []})
         self.assertEqual(self.rest.get("/access/users/anna@pve")["groups"], [])
         self.rest.put("/access/groups/ops", comment="On call: nights")
@@ -281,7 +281,7 @@ class Access(unittest.TestCase):
     def test_sessions_end_with_their_credentials(self) -> None:
         changed, again = self.user("changed@pve"), self.user("again@pve")
         kept, regenerated = self.token("changed@pve", "kept"), self.token(ADMIN, "regenerated")
-        created = self.env.atoll("access", "create-token", "--userid", "root@pam", "--tokenid", "ci", "--output", "json")
+        created = self.env.atoll("access", "token", "create", "--userid", "root@pam", "--tokenid", "ci", "--output", "json")
         root = self.client("root@pam!ci=" + json.loads(created.stdout)["value"])
         for rest in (changed, again, kept, regenerated, root):
             rest.get("/version")  # the gateway now has them in its cache
@@ -292,8 +292,8 @@ class Access(unittest.TestCase):
         self.rest.delete("/access/users/again@pve")
         self.user("again@pve")
         self.rest.put(f"/access/users/{ADMIN}/token/regenerated", regenerate=1)
-        self.env.atoll("access", "update-user", "--userid", "root@pam", "--enable", "0")
-        self.addCleanup(self.env.atoll, "access", "update-user", "--userid", "root@pam", "--enable", "1")
+        self.env.atoll("access", "user", "set", "--userid", "root@pam", "--enable", "0")
+        self.addCleanup(self.env.atoll, "access", "user", "set", "--userid", "root@pam", "--enable", "1")
         answers = self.unauthenticated(lambda: root.get("/version"), lambda: changed.get(self.env.path("qemu")),
                                        lambda: again.get("/version"), lambda: regenerated.get("/version"),
                                        lambda: self.login("changed@pve", changed.ticket))
@@ -339,7 +339,7 @@ class Access(unittest.TestCase):
         self.assertNotIn("second factor", wrong)
         wait_for_api("the log", 20, lambda: "login failed for factor@pve: wrong password" in self.env.log_text("config-store"))
         self.put_file("domains.cfg", b"pve: pve\n\ttfa type=yubico,key=secret\n")
-        self.addCleanup(self.env.atoll, "store", "txn", "--operation", "kind=delete,path=domains.cfg")
+        self.addCleanup(self.env.atoll, "store", "transact", "--operation", "kind=delete,path=domains.cfg")
         self.assertIn("a second factor is required", self.refused(401, self.login, ADMIN, self.env.password))
         self.assertEqual(self.client().get("/access/domains")[1]["tfa"], "yubico")
         self.assertEqual(set(self.rest.get("/access/domains/pve")), {"type", "comment", "tfa", "digest"})

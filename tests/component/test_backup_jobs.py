@@ -129,7 +129,7 @@ class BackupJobs(unittest.TestCase):
         self.assertEqual((job["schedule"], {"vmid", "comment", "next-run"} & set(job)), ("mon,sun 3:15", {"next-run"}))
         self.assertIn(100, [row["vmid"] for row in self.rest.get(uncovered)])
         self.assertIn("\trealm corp\n", self.env.atoll("store", "show", "jobs.cfg").stdout)
-        self.assertIn("mon,sun 3:15", self.env.atoll("backup", "jobs", "--output", "table").stdout)
+        self.assertIn("mon,sun 3:15", self.env.atoll("backup", "job", "list", "--output", "table").stdout)
 
     def test_bad_input_is_refused_by_name(self) -> None:
         folder = Path(self.env.node.state_dir, "isos")
@@ -181,7 +181,7 @@ class BackupJobs(unittest.TestCase):
         defaults = self.rest.get(self.env.path("vzdump", "defaults"))
         self.assertEqual([defaults[key] for key in ("storage", "mode", "prune-backups", "ionice", "lockwait")],
                          ["backups", "stop", "keep-last=3", 7, 180])
-        self.assertIn("/etc/vzdump.conf:5: 'ionice'", self.env.atoll("backup", "defaults").stderr)
+        self.assertIn("/etc/vzdump.conf:5: 'ionice'", self.env.atoll("backup", "defaults", "show").stderr)
 
     def test_the_defaults_are_complete(self) -> None:
         defaults = self.rest.get(self.env.path("vzdump", "defaults"), storage="backups")
@@ -289,7 +289,7 @@ class BackupJobs(unittest.TestCase):
             self.assertEqual({file.name[12:] for file in self.dump.glob("*") if file.name[16:20] <= "2021"}, kept, target)
 
     def test_a_scheduled_run_happens_once_and_its_failure_is_reported(self) -> None:
-        self.env.atoll("access", "update-user", "root@pam", "--email", "admin@example.org")
+        self.env.atoll("access", "user", "set", "root@pam", "--email", "admin@example.org")
         for name in ("hold-job-start-", "fail-backup-start-100", "fail-backup-start-101"):
             (self.folder / name).touch()
         self.add_job("soon", schedule="*:*:*", vmid="100,101", script=self.hook)
@@ -307,7 +307,8 @@ class BackupJobs(unittest.TestCase):
         mail, = wait_for("the notification", 60, self.mails)
         for text in ("-i -- admin@example.org\n", f"Subject: vzdump backup status ({self.env.name}): backup failed\n", "vm101"):
             self.assertIn(text, mail)
-        self.assertRegex(self.env.atoll("backup", "runs", "--output", "table").stdout, rf"soon +{self.env.name} +idle +failed")
+        self.assertRegex(self.env.atoll("backup", "run", "list", "--output", "table").stdout,
+                         rf"soon +{self.env.name} +idle +failed")
         self.assertIn("soon failed", self.env.atoll("cluster", "status", "--output", "table").stdout)
         self.assertEqual(len(list(self.dump.glob("*.log"))), 2)
 
@@ -334,7 +335,7 @@ class BackupJobs(unittest.TestCase):
             return bytes([field << 3 | 2, len(value)]) + value.encode()
         varint = bytes(planned >> shift & 127 | (128 if shift < 28 else 0) for shift in range(0, 35, 7))
         state = text(1, schedule) + b"\x10" + varint + text(3, self.env.name) + b"\x20\x00"
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path=.state/backup/jobs/{job},content={state.hex()}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path=.state/backup/jobs/{job},content={state.hex()}")
 
     def test_after_a_long_downtime_a_run_is_reported_as_missed_or_repeated_once(self) -> None:
         now = int(time.time())

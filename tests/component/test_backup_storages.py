@@ -87,8 +87,8 @@ class BackupStorages(NodeCase):
 
         rest.wait(rest.delete(prune))
         self.assertEqual(len(rest.get(content)), 6, "a storage without a retention keeps everything")
-        self.env.atoll("storage", "update", "archives", "--prune-backups", "keep-last=2")
-        self.env.atoll("storage", "prune", "archives")
+        self.env.atoll("storage", "set", "archives", "--prune-backups", "keep-last=2")
+        self.env.atoll("storage", "backup", "prune", "archives")
         self.assertEqual(len(rest.get(content)), 5)
         self.assertEqual(list(dump.glob(name(29) + "*")), [])
 
@@ -129,13 +129,13 @@ class BackupStorages(NodeCase):
         for secret in ("secret", json.loads(first)["data"], "BEGIN"):
             self.assertNotIn(secret, settings + self.env.log_text("storage-agent"))
         second = rest.put("/storage/vault", **{"encryption-key": "autogen"})["config"]["encryption-key"]
-        lines = self.env.atoll("storage", "keys", "vault", "--output", "table").stdout.splitlines()
+        lines = self.env.atoll("storage", "key", "list", "vault", "--output", "table").stdout.splitlines()
         self.assertEqual([json.loads(line) for line in lines], [json.loads(second), json.loads(first)])
         rest.delete("/storage/vault")
         self.assertNotEqual(self.env.atoll("store", "show", "priv/storage/vault.pw", check=False).returncode, 0)
         (self.top / "saved.key").write_text(json.dumps(json.loads(first), indent=2), encoding="utf-16", newline="\r\n")
         self.add_server("vault")
-        self.env.atoll("storage", "update", "vault", "--encryption-key", f"@{self.top}/saved.key")
+        self.env.atoll("storage", "set", "vault", "--encryption-key", f"@{self.top}/saved.key")
         self.assertEqual([(row["fingerprint"], row["current"]) for row in rest.get("/storage/vault/keys")],
                          [(fingerprint, 1), (json.loads(second)["fingerprint"], 0)])
 
@@ -146,7 +146,7 @@ class BackupStorages(NodeCase):
         self.addCleanup(rest.delete, "/storage/silent", force=1)
         rest.put("/storage/silent", disable=0)
         self.assertFalse(rest.get(self.env.path("storage", "silent", "status"))["active"])
-        command = self.env.node.enter(*atoll_command(self.env.node.run_dir, "storage", "content", "silent"))
+        command = self.env.node.enter(*atoll_command(self.env.node.run_dir, "storage", "volume", "list", "silent"))
         waiting = [subprocess.Popen(command, stderr=subprocess.DEVNULL) for _ in range(6)]
         for process in waiting:
             self.addCleanup(process.kill)

@@ -317,7 +317,7 @@ class BackupStore(unittest.TestCase):
         self.assertRaisesRegex(TaskError, "failed for 2 snapshots", self.task, "damaged", "verify")
         self.assertEqual([row["verification"]["state"] for row in client.must("GET", "snapshots")], ["failed", "failed", "ok"])
         self.assertRegex(self.table("datastore", "list"), "damaged +FAILED: ")
-        self.assertRegex(self.table("datastore", "snapshots", "damaged"), "12:00:01Z +failed ")
+        self.assertRegex(self.table("datastore", "snapshot", "list", "damaged"), "12:00:01Z +failed ")
         self.assertEqual([path.name for path in chunk.parent.glob(chunk.name + "*")], [chunk.name + ".0.bad"])
         self.assertEqual(client.back_up("100", NOON + 2, disk), 1)
         upid = client.must("POST", "verify")
@@ -452,7 +452,7 @@ class BackupStore(unittest.TestCase):
             self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", storage, "content"))], [NOON])
         (self.folder("third") / StoreClient.chunk_path(b"disk")).unlink()
         self.assertRaises(TaskError, self.task, "third", "verify")
-        self.assertRegex(self.table("storage", "content", "third"), "12:00:00Z +failed ")
+        self.assertRegex(self.table("storage", "volume", "list", "third"), "12:00:00Z +failed ")
 
     def test_a_client_starts_a_pull_and_a_push(self) -> None:
         remote = self.create("remote", storage="remote")
@@ -535,7 +535,7 @@ class BackupStore(unittest.TestCase):
             self.assertRaisesRegex(TaskError, text, self.finish, client.ask("POST", call, **params))
         refused("already exists", "move-group", target_ns="old", merge_group=0, **group)
         refused("too deep", "move-namespace", ns="old", target_ns="a/b/c/d/e/f/g")
-        self.env.atoll("datastore", "change-owner", "moved", "--ns", "old", "--group", "vm/100", "--owner", "kim@pve")
+        self.env.atoll("datastore", "owner", "set", "moved", "--ns", "old", "--group", "vm/100", "--owner", "kim@pve")
         refused("another owner", "move-group", target_ns="old", **group)
         self.refused(400, "owner", self.task, "moved", "change-owner", group="vm/100", owner="nobody")
         self.assertRaisesRegex(TaskError, "does not exist", self.task, "moved", "change-owner", group="ct/1", owner="kim@pve")

@@ -232,7 +232,7 @@ class Guests(BinCase):
                   + field(5, self.env.name) + bytes([6 << 3, 1, 7 << 3]) + expires + field(12, f"scsi0: {volid}\n")
                   + field(14, field(1, volid) + field(2, kept)) + b"\xf8\x7f\x01")
         self.shell(f"mkdir -p /srv/one/images/1; truncate -s 1M /srv/one/images/1/{kept}")
-        self.atoll("store", "txn", "--operation", f"kind=put,path=bin/{vmid}-abcdef,content={record.hex()}")
+        self.atoll("store", "transact", "--operation", f"kind=put,path=bin/{vmid}-abcdef,content={record.hex()}")
         return kept
 
     def test_a_record_of_the_first_release_is_restored_or_expires(self) -> None:
@@ -245,7 +245,7 @@ class Guests(BinCase):
         self.assertEqual(self.volumes("one"), ["one:100/vm-100-disk-0.raw"])
         self.assertEqual(self.shell("ls /srv/one/images/1").split(), [unknown, "bin-1-unrecorded-0-vm-103-disk-0.raw"])
         self.shell("rm /srv/one/images/1/*")
-        self.atoll("store", "txn", "--operation", "kind=delete,path=bin/101-abcdef")
+        self.atoll("store", "transact", "--operation", "kind=delete,path=bin/101-abcdef")
 
     def test_an_entry_outlasts_its_pool_and_its_storage(self) -> None:
         self.add_storage("gone")

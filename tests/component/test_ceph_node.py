@@ -50,7 +50,7 @@ class CephNode(unittest.TestCase):
         do("post", "init", network=f"{env.node.address}/30", size=2)
         with self.assertRaisesRegex(TaskError, "is not in the public network"):
             do("post", "mon/a", **{"mon-address": "127.0.0.1"})
-        env.atoll("ceph", "create-mon", timeout=400)
+        env.atoll("ceph", "mon", "create", timeout=400)
         self.assertEqual([(row["name"], row["state"]) for row in do("get", "mon") + do("get", "mgr")],
                          [(env.name, "running"), (env.name, "active")])
         for verb, path, cause in (("post", f"mon/{env.name}", "already exists"), ("post", "mon/b", "has the address"),

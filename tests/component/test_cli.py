@@ -86,7 +86,7 @@ class CommandLine(unittest.TestCase):
         self.assertNotIn("local:iso/tiny.iso", self.names())
 
     def test_both_ways_answer_alike(self):
-        for words in (("cluster", "resources"), ("storage", "list"), ("api", "get", "/version"), ("pool", "list"),
+        for words in (("cluster", "resource", "list"), ("storage", "list"), ("api", "get", "/version"), ("pool", "list"),
                       ("api", "get", f"/nodes/{self.env.name}/storage/local/status")):
             with self.subTest(words=words):
                 here = json.loads(self.atoll(*words, "--output", "json")[0])
@@ -126,7 +126,7 @@ class CommandLine(unittest.TestCase):
                 (("node", "list"), r"^node +status +mem +maxmem +uptime"),
                 (("vm", "list"), rf"\n +310 +web +stopped +{self.env.name}"),
                 (("ct", "list"), r"^There are no entries"), (("cluster", "status"), r"^name +type +online"),
-                (("cluster", "resources"), r"\nqemu/310 +web +stopped"), (("storage", "on-node"), r" [KMGT]iB "),
+                (("cluster", "resource", "list"), r"\nqemu/310 +web +stopped"), (("storage", "usage", "list"), r" [KMGT]iB "),
                 (("task", "list"), r"create VM +310 +web +OK"), (("store", "list"), r"priv/authkey.key"),
                 (("vm", "set", "310", "--memory", "128"), r"^Virtual machine 310 was changed\.\n$"),
                 (("pool", "create", "shown"), r"^Pool shown was created"),
@@ -244,8 +244,8 @@ class CommandLine(unittest.TestCase):
 
     def test_a_missing_guest_among_several_nodes(self) -> None:
         far = "nodes/far/qemu-server/314.conf"
-        self.atoll("store", "txn", "--operation", f"kind=put,path={far},content={b'cores: 1'.hex()}")
-        self.addCleanup(self.atoll, "store", "txn", "--operation", f"kind=delete,path={far}")
+        self.atoll("store", "transact", "--operation", f"kind=put,path={far},content={b'cores: 1'.hex()}")
+        self.addCleanup(self.atoll, "store", "transact", "--operation", f"kind=delete,path={far}")
         _, errors = self.atoll("vm", "start", "999", remote=True, code=5)
         self.assertIn("guest 999 does not exist, or is not visible", errors)
 
@@ -324,7 +324,7 @@ class CommandLine(unittest.TestCase):
     def test_a_machine_without_services(self):
         empty = os.path.join(self.env.folder, "empty")
         os.makedirs(empty, exist_ok=True)
-        done = subprocess.run([binary("atoll"), "cluster", "resources", "--run-dir", empty],
+        done = subprocess.run([binary("atoll"), "cluster", "resource", "list", "--run-dir", empty],
                               capture_output=True, text=True, timeout=60, check=False)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("config-store", done.stderr)

@@ -103,7 +103,7 @@ class Consoles(unittest.TestCase):
         self.addCleanup(lambda: self.rest.wait(self.rest.post(self.env.path("qemu", 105, "status", "stop"))))
         file = f"nodes/{self.env.name}/qemu-server/105.conf"
         content = ("vga: qxl\n" + self.env.atoll("store", "show", file).stdout).encode()
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path={file},content={content.hex()}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path={file},content={content.hex()}")
         wait_for("the new setting", 60, lambda: "vga" in self.rest.get(self.env.path("qemu", 105, "config")))
         self.refused(500, "stop VM 105 and start it again", self.rest.post, self.env.path("qemu", 105, "spiceproxy"))
 

@@ -51,8 +51,8 @@ class Files(unittest.TestCase):
         """Stores the bytes unchanged for the time of the test, and returns the warnings."""
         before = self.env.atoll("store", "show", path, check=False)
         undo = f"kind=put,content={before.stdout.encode().hex()}" if before.returncode == 0 else "kind=delete"
-        self.addCleanup(self.atoll, "store", "txn", "--operation", f"{undo},path={path}")
-        done = self.atoll("store", "txn", "--operation", f"kind=put,path={path},content={content.hex()}")
+        self.addCleanup(self.atoll, "store", "transact", "--operation", f"{undo},path={path}")
+        done = self.atoll("store", "transact", "--operation", f"kind=put,path={path},content={content.hex()}")
         self.env.rest.get("/version")  # the gateway learns the revision, and the agents wait for it
         return done.stderr
 
@@ -141,9 +141,9 @@ class Files(unittest.TestCase):
     def test_a_warning_follows_its_guest_and_a_removed_node_goes_with_the_last_one(self) -> None:
         far = "nodes/gone/qemu-server/700.conf"
         self.plant(self.vm, b"cores: many\n")
-        self.atoll("store", "txn", "--operation", f"kind=rename,path={self.vm},to={far}")
+        self.atoll("store", "transact", "--operation", f"kind=rename,path={self.vm},to={far}")
         self.assertIn(f"{far}:1: 'cores'", self.warnings("/cluster/status"))
-        self.atoll("store", "txn", "--operation", f"kind=rename,path={far},to={self.vm}")
+        self.atoll("store", "transact", "--operation", f"kind=rename,path={far},to={self.vm}")
         self.assertEqual([row["node"] for row in self.env.rest.get("/nodes")], [self.env.name])
         self.assertEqual(self.warnings(self.env.path("qemu", 700, "config"), cores=2), "")
         self.assertEqual(self.warnings("/cluster/status"), "")
@@ -154,7 +154,7 @@ class Files(unittest.TestCase):
         self.atoll("store", "edit", far, editor="true", code=2)
         self.atoll("store", "put", far.replace("n9", self.env.name), source, "--dry-run")
         self.atoll("store", "put", far, source, "--force")
-        self.addCleanup(self.atoll, "store", "txn", "--operation", f"kind=delete,path={far}")
+        self.addCleanup(self.atoll, "store", "transact", "--operation", f"kind=delete,path={far}")
         self.atoll("store", "put", far, source)
 
     def test_put_checks_before_it_stores(self) -> None:
@@ -169,7 +169,7 @@ class Files(unittest.TestCase):
         self.atoll("store", "put", ".state/mine", source, code=2)
         self.assertEqual(self.show(self.vm), "cores: 1\n")
         self.assertIn("'mmeory'", self.atoll("store", "put", self.vm, source, "--force").stderr)
-        stored = json.loads(self.atoll("store", "get", self.vm).stdout)["file"]["content"]
+        stored = json.loads(self.atoll("store", "read", self.vm).stdout)["file"]["content"]
         self.assertEqual(without_identity(bytes.fromhex(stored).decode()), "cores: 2\nmmeory: 1G\n")
 
     def test_edit_returns_to_the_faulty_line(self) -> None:
@@ -182,7 +182,7 @@ class Files(unittest.TestCase):
         self.assertEqual(self.show(self.vm), "cores: 1\nmemory: 1G\n")
 
     def test_edit_keeps_a_concurrent_change(self) -> None:
-        self.addCleanup(self.atoll, "store", "txn", "--operation", f"kind=delete,path={self.vm}")
+        self.addCleanup(self.atoll, "store", "transact", "--operation", f"kind=delete,path={self.vm}")
         for cores in (2, 3):  # the other writer creates the file, then changes it
             editor = f'echo "name: mine" >"$1"; echo "cores: {cores}" | "{ATOLL}" store put {self.vm} -'
             errors = self.atoll("store", "edit", self.vm, editor=editor, code=1).stderr

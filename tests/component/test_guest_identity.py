@@ -112,7 +112,7 @@ class Life(IdentityCase):
         self.atoll("store", "put", f"{stored}/303.conf", saved)
         self.shell("cd /etc/pve/qemu-server; mv 300.conf 304.conf")
         self.assertEqual(len({own, *(self.identity("qemu", vmid) for vmid in range(301, 305))}), 5)
-        self.atoll("store", "txn", "--operation", f"kind=rename,path={stored}/304.conf,to={stored}/305.conf")
+        self.atoll("store", "transact", "--operation", f"kind=rename,path={stored}/304.conf,to={stored}/305.conf")
         wait_for("a line for the new id", 30, lambda: ": 305 " in self.shell("cat /etc/pve/qemu-server/305.conf"))
 
 

@@ -123,7 +123,7 @@ class Host(unittest.TestCase):
         self.assertEqual(self.service("pvescheduler", "stop"), "dead")
         self.assertEqual(self.service("backup-agent", "start"), "running")
         old = self.env.pid("compute-agent")
-        self.env.atoll("node", "restart-service", self.env.name, "compute-agent", "--no-follow")
+        self.env.atoll("node", "service", "restart", self.env.name, "compute-agent", "--no-follow")
         self.env.wait_restarted({"compute-agent": old}, 60)
         self.refused("could not start pveproxy again", self.rest.post, "services/pveproxy/stop")
         self.refused("no service 'odd'", self.rest.post, "services/odd/start")
@@ -190,7 +190,7 @@ class Host(unittest.TestCase):
                      '"$(date -Ru)" $(sha256sum <Packages | cut -c-64) $(wc -c <Packages) >Release')
         self.rest.wait(self.rest.post(path))
         self.assertIn("demo (2.0)", self.rest.get(self.env.path("apt/changelog"), name="demo", version="2.0"))
-        self.env.atoll("node", "install-updates", self.env.name)
+        self.env.atoll("node", "update", "install", self.env.name)
         self.assertEqual(((self.env.etc / "demo").read_text(), self.rest.get(path)), ("2.0", []))
         self.assertIn("RunningKernel", self.rest.get(self.env.path("apt/versions"))[0])
 

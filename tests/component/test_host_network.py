@@ -125,12 +125,13 @@ class A_WithoutEngine(Node):
         self.assertEqual(self.status()["changes"], answer["changes"])
         self.assertTrue(pathlib.Path(f"{self.file}.new").read_text(encoding="utf-8").startswith(before))
         self.assertEqual(self.link("vmbr1"), {})
-        self.env.atoll("network", "revert")
+        self.env.atoll("network", "discard")
         self.assertFalse(os.path.exists(f"{self.file}.new"))
         self.assertEqual(self.file.read_text(encoding="utf-8"), before)
 
     def test_only_private_bridges_can_be_applied(self) -> None:
-        self.env.atoll("network", "add", "vmbr1", "--type", "bridge", "--cidr", "10.1.0.1/24", "--autostart", "1")
+        self.env.atoll("network", "interface", "create", "vmbr1", "--type", "bridge", "--cidr", "10.1.0.1/24", "--autostart",
+                       "1")
         self.env.atoll("network", "apply")
         wait_for("the bridge", 10, lambda: self.link("vmbr1") and self.addresses("vmbr1") == ["10.1.0.1/24"])
         self.call("put", "network/vmbr1", type="bridge", bridge_ports="eth1")
@@ -351,7 +352,7 @@ class B_Ifupdown(Node):
         Rest(f"https://{self.net}.10:8006", None, self.env.token).get("/version")
         self.wait_for_state("confirmed", "the caller connected again")
         self.assertNotIn("changes", self.status())
-        self.env.atoll("network", "set", "eth0", "--type", "eth", "--cidr", f"{self.net}.2/30")
+        self.env.atoll("network", "interface", "set", "eth0", "--type", "eth", "--cidr", f"{self.net}.2/30")
         with subprocess.Popen(self.env.node.enter(*atoll_command(self.env.node.run_dir, "network", "apply")),
                               stdout=subprocess.DEVNULL) as command:
             self.wait_for_state("waiting", f"no longer has the address {self.net}.10")

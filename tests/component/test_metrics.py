@@ -89,7 +89,7 @@ class Metrics(unittest.TestCase):
             times = [row["time"] for row in self.rest.get(self.env.path("rrddata"), timeframe=timeframe)]
             self.assertEqual(times, list(range(times[0], times[0] + count * step, step)), timeframe)
         self.assertLess(Path(self.env.node.state_dir, "config-store/history/guest-100.rrd").stat().st_size, 140 << 10)
-        self.assertIn("netout", self.env.atoll("metrics", "vm", "100", "--timeframe", "hour").stdout.lower())
+        self.assertIn("netout", self.env.atoll("metrics", "vm", "show", "100", "--timeframe", "hour").stdout.lower())
 
     def test_graphs_are_images_and_bad_requests_are_refused(self) -> None:
         self.rows_with("cpu")
@@ -239,7 +239,7 @@ class Metrics(unittest.TestCase):
         self.assertIn(b"memory,object=nodes", body)
         self.wait_for_state("secure", lambda row: "error" not in row)
         self.assertNotIn("s3cret", str(self.rest.get(f"{SERVERS}/secure")) + self.env.log_text("config-store")
-                         + self.env.atoll("store", "get", "status.cfg").stdout)
+                         + self.env.atoll("store", "read", "status.cfg").stdout)
         self.rest.put(f"{SERVERS}/secure", delete="token")
         self.wait_for_state("secure", lambda row: "HTTP status 401" in row.get("error", ""))
 

@@ -144,7 +144,7 @@ class Options(unittest.TestCase):
         return status, "\n".join(json.loads(body).get("warnings", []))
 
     def write(self, path: str, text: str) -> None:
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
         self.env.rest.get("/version")  # the gateway learns the revision, and the agents wait for it
 
     def check(self, url: str, path: str, key: str, case: Case) -> None:

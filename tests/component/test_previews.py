@@ -219,7 +219,7 @@ class Generated(PreviewCase):
 
     def case_forgetguest(self, _: str) -> Row:
         text = b"memory: 32\n".hex()
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path=nodes/gone/qemu-server/{ID}.conf,content={text}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path=nodes/gone/qemu-server/{ID}.conf,content={text}")
         wait_for_api("the guest", 30, lambda: ("guest", ID) in self.things())
         return {"vmid": ID}
 

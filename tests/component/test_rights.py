@@ -31,10 +31,10 @@ class Rights(unittest.TestCase):
     @classmethod
     def add_roles(cls):
         """Appends the test's roles to user.cfg."""
-        found = json.loads(cls.env.atoll("store", "get", "--path", "user.cfg", "--output", "json").stdout)
+        found = json.loads(cls.env.atoll("store", "read", "--path", "user.cfg", "--output", "json").stdout)
         text = bytes.fromhex(found["file"]["content"]).decode()
         text += "".join(f"role:{name}:{privileges}:\n" for name, privileges in GUEST_ROLES.items())
-        cls.env.atoll("store", "txn", "--operation", f"kind=put,path=user.cfg,content={text.encode().hex()}")
+        cls.env.atoll("store", "transact", "--operation", f"kind=put,path=user.cfg,content={text.encode().hex()}")
 
     def user(self, name, **rules):
         """A user with just these rules ("Look=/vms/100"), logged in."""

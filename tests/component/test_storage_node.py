@@ -47,7 +47,7 @@ class Storage(unittest.TestCase):
         return self.top / "images" / self.drive(vmid, key).split(",")[0].split(":")[1]
 
     def put(self, path: str, text: str, encoding: str = "utf-8") -> None:
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path={path},content={text.encode(encoding).hex()}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path={path},content={text.encode(encoding).hex()}")
 
     def warnings(self, path: str, rest: Rest | None = None) -> str:
         status, _, _, body = (rest or self.env.rest).raw("GET", path)

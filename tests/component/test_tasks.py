@@ -100,8 +100,8 @@ class Tasks(unittest.TestCase):
         return self.rest.post(self.env.path("storage/local/content"), vmid=vmid, size="4M", filename=name)
 
     def append(self, path: str, lines: str) -> None:
-        old = json.loads(self.env.atoll("store", "get", "--path", path, "--output", "json").stdout)["file"]["content"]
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path={path},content={old}{lines.encode().hex()}")
+        old = json.loads(self.env.atoll("store", "read", "--path", path, "--output", "json").stdout)["file"]["content"]
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path={path},content={old}{lines.encode().hex()}")
 
     def add_lines(self, vmid: int, lines: str) -> None:
         path = f"nodes/{self.env.name}/lxc/{vmid}.conf"

@@ -227,7 +227,7 @@ class Tenants(unittest.TestCase):
         self.admin.post(self.env.path("storage/private/content"), vmid=200, filename="vm-200-pvc-1.raw", size="1M")
         os.link(file, file.with_name(file.name.replace("-100-", "-201-")))
         self.run_task(self.admin, "post", "qemu", vmid=202, **NEW["qemu"])
-        self.env.atoll("store", "txn", "--operation", f"kind=delete,path=nodes/{self.env.name}/qemu-server/202.conf")
+        self.env.atoll("store", "transact", "--operation", f"kind=delete,path=nodes/{self.env.name}/qemu-server/202.conf")
         self.assertEqual(int(self.ann.get("/cluster/nextid")), 203)
         ways: list[tuple[str, str, dict[str, Any]]] = [
             ("qemu", "vmid", {}), ("lxc", "vmid", NEW["lxc"]), ("qemu", "vmid", {"archive": archive}),
@@ -268,8 +268,9 @@ class Tenants(unittest.TestCase):
             self.run_task(self.admin, "post", "qemu", vmid=vmid, tags=tag, pool=pool)
             self.addCleanup(self.run_task, self.admin, "delete", "qemu", vmid)
         self.admin.put("/access/acl", path="/vms/222", users="ann@pve", roles="PVEAuditor")
-        self.env.atoll("store", "txn", "--operation", "kind=put,path=nodes/other/lxc/222.conf,content=" + b"tags: far".hex())
-        self.addCleanup(self.env.atoll, "store", "txn", "--operation", "kind=delete,path=nodes/other/lxc/222.conf")
+        self.env.atoll("store", "transact", "--operation",
+                       "kind=put,path=nodes/other/lxc/222.conf,content=" + b"tags: far".hex())
+        self.addCleanup(self.env.atoll, "store", "transact", "--operation", "kind=delete,path=nodes/other/lxc/222.conf")
         self.addCleanup(self.admin.put, "/cluster/options", delete="user-tag-access")
         for mode, allowed in (("existing", ["far", "listed", "seen"]), ("list", ["listed"]), ("none", [])):
             self.admin.put("/cluster/options", **{"user-tag-access": f"user-allow={mode},user-allow-list=listed"})
@@ -302,7 +303,7 @@ class Tenants(unittest.TestCase):
                 self.assertIn("http://ann:***@127.0.0.1:9/a.iso", str(auditor.get(path)))
                 self.assertNotRegex(str(auditor.get(path)), "hidden-word|aGlkZGVu")
         self.assertNotIn("hidden-word", str(auditor.get(self.env.path("images"))))
-        self.assertNotIn("hidden-word", self.env.atoll("store", "get", "--path", "images.cfg").stdout)
+        self.assertNotIn("hidden-word", self.env.atoll("store", "read", "--path", "images.cfg").stdout)
         self.admin.delete("/cluster/image-sources/own")
         self.assertNotIn("images.urls", self.env.atoll("store", "list").stdout)
 

@@ -44,7 +44,7 @@ class Disks(unittest.TestCase):
 
     def store_file(self, vmid: int, text: str) -> None:
         """Writes a configuration without validation."""
-        self.env.atoll("store", "txn", "--operation",
+        self.env.atoll("store", "transact", "--operation",
                        f"kind=put,path=nodes/{self.env.name}/qemu-server/{vmid}.conf,content={text.encode().hex()}")
         wait_for_api("the file", 20, lambda: self.rest.get(self.url(vmid)))
 

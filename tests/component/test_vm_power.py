@@ -108,7 +108,7 @@ class Settings(Power):
 
     def stored_password(self, vmid: int, password: str) -> str:
         self.atoll("api", "set", self.node.guest(vmid, "/config"), "--cipassword", "-", text=password)
-        answer = json.loads(self.atoll("--output", "json", "store", "get", "--path", f"nodes/{NODE}/qemu-server/{vmid}.conf"))
+        answer = json.loads(self.atoll("--output", "json", "store", "read", "--path", f"nodes/{NODE}/qemu-server/{vmid}.conf"))
         lines = bytes.fromhex(answer["file"]["content"]).decode().splitlines()
         return next(line.split(": ")[1] for line in lines if line.startswith("cipassword"))
 
@@ -185,7 +185,7 @@ class ManyGuests(Power):
 
     def test_other_commits_do_not_collect_the_guests(self) -> None:
         for first in range(10000, 10000 + self.GUESTS, 100):
-            self.atoll("store", "txn", *(f"--operation=kind=put,path=nodes/{NODE}/qemu-server/{vmid}.conf,content=0a"
+            self.atoll("store", "transact", *(f"--operation=kind=put,path=nodes/{NODE}/qemu-server/{vmid}.conf,content=0a"
                                          for vmid in range(first, first + 100)))
         wait_for("all guests", 60, lambda: len(self.node.api("get", f"/nodes/{NODE}/qemu")) == self.GUESTS, 0.5)
         own, other = self.cost_ns(f"nodes/{NODE}/qemu-server/10000.conf"), self.cost_ns("datacenter.cfg")

@@ -159,7 +159,7 @@ class Settings(unittest.TestCase):
 
     def test_a_tagged_interface_never_starts_untagged(self) -> None:
         path = f"nodes/{self.env.name}/qemu-server/920.conf"
-        self.env.atoll("store", "txn", "--operation",
+        self.env.atoll("store", "transact", "--operation",
                        f"kind=put,path={path},content=" + b"net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,trunks=10\n".hex())
         wait_for_api("the VM", 60, lambda: self.config(920))
         self.assertRaisesRegex(TaskError, "net0: trunks need a VLAN-aware bridge", self.task, "qemu/920/status/start")

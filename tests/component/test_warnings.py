@@ -242,7 +242,7 @@ class Faults(unittest.TestCase):
         return StoreClient(env.node.address, 8007, name, *env.token.split("="))
 
     def put_file(self, path: str, text: str) -> None:
-        self.env.atoll("store", "txn", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
+        self.env.atoll("store", "transact", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
 
     def folder(self, store: str) -> Path:
         return Path(self.env.node.state_dir, "stores", store)

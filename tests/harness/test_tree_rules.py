@@ -35,7 +35,6 @@ CLEAN_TREE: Files = {
     **dict.fromkeys(("services/web/core/health.ts", "services/web/core/risks.ts", ALERTS), ""),
     **dict.fromkeys(("common/io/file.h", "common/bus/bus.h", "common/tests/fake.h", "services/ha-crm/crm.h"), HEAD),
     "common/pure/storage_types.c": HEAD + '{.name = "dir"}, {.name = "nfs"}',
-    "services/cli/core/former.c": HEAD + '{"qemu", "destroy", "delete"}',
     # These files come close to an offence, or have the right to commit it.
     helpers.OLDER: f"# Made up.\n{OLDER_TEST} shell\n",
     OLDER_TEST: SHELL,
@@ -120,7 +119,6 @@ CASES = (
     in_file("services/web/core/health.ts", "used > 0.9", "has a threshold of its own"),
     in_file(ALERTS, "expr: used > 90", "has a threshold of its own"),
     in_file(ALERTS, "expr: used > 12345 # threshold: storage_full", "thresholds are out of date"),
-    in_file("docs/one.md", "atoll vm " "destroy 100", "shows the former name"),
     # programs.py
     in_c('run("qemu-img");', "names the program qemu-img"),
     in_c('argv[0] = "zfs";', "runs zfs; use common/tool/disk.h"),

@@ -15,7 +15,7 @@ def atoll_command(run_dir: str, *args: str, build_dir: str = BUILD) -> list[str]
 
 def set_password_args(user: str, administrator: int = 1) -> list[str]:
     """Returns the arguments that create a user, if necessary, and read the password from standard input."""
-    return ["identity", "set-password", "--userid", user, "--password", "-", "--create", "1",
+    return ["identity", "password", "set", "--userid", user, "--password", "-", "--create", "1",
             "--administrator", str(administrator)]
 
 
@@ -44,4 +44,4 @@ class Cli:
 
     def store_put(self, path: str, text: str) -> None:
         """Writes a file of the tree without validation."""
-        self.run("store", "txn", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
+        self.run("store", "transact", "--operation", f"kind=put,path={path},content={text.encode().hex()}")

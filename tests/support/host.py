@@ -38,7 +38,7 @@ class HostEnv(NodeEnv):
         assert self.run("cat", "/etc/machine-id").stdout == (self.etc / "machine-id").read_text()
 
     def store_put(self, path: str, text: str) -> None:
-        self.atoll("store", "txn", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
+        self.atoll("store", "transact", "--operation", f"kind=put,path={path},content={text.encode().hex()}")
 
     def spawn(self, *command: str) -> Path:
         """Starts a program that ends with the node. Returns the file with its output."""

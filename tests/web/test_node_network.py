@@ -151,7 +151,7 @@ class NodeNetwork(NetworkCase):
     def test_a_lost_gateway_is_rolled_back_and_reverted(self) -> None:
         """The page is not the caller here, so its connections do not confirm the change."""
         page = self.page
-        self.env.atoll("network", "set", "eth0", "--type", "eth", "--delete", "gateway")
+        self.env.atoll("network", "interface", "set", "eth0", "--type", "eth", "--delete", "gateway")
         self.env.atoll("network", "apply", "--no-follow")
         page.press("Roll back now")
         page.find(".net-bar", "an administrator asked for it")
@@ -181,7 +181,7 @@ class NodeNetwork(NetworkCase):
 
     def restore_address(self) -> None:
         net = self.env.node.network
-        self.env.atoll("network", "set", "eth0", "--type", "eth", "--cidr", f"{net}.2/30")
+        self.env.atoll("network", "interface", "set", "eth0", "--type", "eth", "--cidr", f"{net}.2/30")
         with self.apply_as_caller_of(f"{net}.10"):
             self.wait_for_state("waiting")
             self.env.atoll("network", "confirm")

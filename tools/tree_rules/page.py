@@ -11,7 +11,6 @@ import tables  # noqa: E402
 
 PAGE = "services/web/"
 WORDING = PAGE + "core/wording.ts"
-FORMER_NAMES = "services/cli/core/former.c"
 # In these files, "dir", "lvm" and "zfs" name kinds of mappings and of disk groups.
 OTHER_KINDS = tuple(PAGE + "pages/" + name for name in ("storage/disk-forms.tsx", "cluster/mapping-entries.tsx",
                                                         "cluster/mappings.tsx", "cluster/settings-tabs.tsx"))
@@ -59,15 +58,3 @@ def check_thresholds(tree: Tree) -> Iterator[Offence]:
         yield name, line, f"has a threshold of its own; add it to {tables.CHECKS}"
     if tables.update_alerts(rules) != rules:
         yield tables.ALERTS, 1, "its thresholds are out of date; run python3 tools/contract/tables.py"
-
-
-def check_former_commands(tree: Tree) -> Iterator[Offence]:
-    """Hints and guides show today's names. A former name that is now an object, as in `vm snapshot`, is not found."""
-    rows = re.findall(r'\{"([\w-]+)", "([\w-]+)", "([\w -]+)"\}', tree.texts[FORMER_NAMES])
-    current = {(noun, verb.split()[0]) for noun, _, verb in rows}
-    short = {"qemu": "(?:qemu|vm)", "lxc": "(?:lxc|ct)"}
-    former = [f"{short.get(noun, noun)} {name}" for noun, name, _ in rows if (noun, name) not in current]
-    shown = dict(tree.product(".c", ".ts", ".tsx")) | {name: text for name, text in tree.texts.items()
-                                                       if name.endswith((".md", ".proto")) and "decisions" not in name}
-    for name, line in search_lines(rf"\batoll (?:{'|'.join(former)})(?![\w-])", shown):
-        yield name, line, f"shows the former name of a command; {FORMER_NAMES} has the new one"

@@ -390,8 +390,6 @@ static void read_verb(struct reader *r)
         if (last > first)
             words = atl_arena_format(r->arena, "%s %s", words, r->argv[last]);
         const struct cli_command *command = cli_commands_find(r->commands, args->noun, words);
-        if (command == NULL && args->command == NULL) /* among former names, the shortest wins */
-            command = cli_commands_find_former(r->commands, args->noun, words);
         if (command == NULL && !args->is_link)
             command = cli_commands_find_synonym(r->commands, args->noun, words, r->arena);
         if (command == NULL && (args->command != NULL ||

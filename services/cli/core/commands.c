@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
-#include "core/former.h"
 #include "pure/array.h"
 #include "pure/preview.h"
 #include "pure/text.h"
@@ -132,17 +131,6 @@ const struct cli_command *cli_commands_find(const struct cli_commands *commands,
     return NULL;
 }
 
-const struct cli_command *cli_commands_find_former(const struct cli_commands *commands, const char *noun,
-                                                   const char *verb)
-{
-    for (size_t i = 0; i < cli_former_name_count; i++) {
-        const struct cli_former_name *name = &cli_former_names[i];
-        if (strcmp(name->noun, full_noun(noun)) == 0 && atl_text_is(skip_words(name->former, verb), ""))
-            return cli_commands_find(commands, noun, name->verb);
-    }
-    return NULL;
-}
-
 const struct cli_command *cli_commands_find_synonym(const struct cli_commands *commands, const char *noun,
                                                     const char *verb, struct atl_arena *arena)
 {
@@ -163,6 +151,10 @@ const struct cli_command *cli_commands_find_synonym(const struct cli_commands *c
     }
     if (is_guest && strcmp(verb, "show") == 0)
         return cli_commands_find(commands, noun, "config");
+    if (is_guest && strcmp(verb, "snapshot") == 0)
+        return cli_commands_find(commands, noun, "snapshot create");
+    if (is_guest && strcmp(verb, "rollback") == 0)
+        return cli_commands_find(commands, noun, "snapshot rollback");
     for (size_t i = 0; i < ATL_COUNT(synonyms); i++) {
         if (strcmp(synonyms[i][0], last) != 0)
             continue;
@@ -177,9 +169,7 @@ const struct cli_command *cli_commands_find_synonym(const struct cli_commands *c
 const struct cli_command *cli_commands_find_any(const struct cli_commands *commands, const char *noun,
                                                 const char *verb, struct atl_arena *arena)
 {
-    const struct cli_command *command =
-        cli_commands_find(commands, noun, verb) ?: cli_commands_find_former(commands, noun, verb);
-    return command ?: cli_commands_find_synonym(commands, noun, verb, arena);
+    return cli_commands_find(commands, noun, verb) ?: cli_commands_find_synonym(commands, noun, verb, arena);
 }
 
 const char **cli_commands_next_words(const struct cli_commands *commands, const char *noun, const char *typed,

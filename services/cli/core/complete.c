@@ -68,7 +68,7 @@ static void offer_verbs(const struct cli_commands *commands, const struct cli_ar
         cli_offer(out, *word, typed);
 }
 
-/* True after the words "vm snapshot": that is the former name of a command, but now also an object. */
+/* True after the words "vm snapshot": they are short for "vm snapshot create", but also an object. */
 static bool ends_with_object(const struct cli_commands *commands, const struct cli_args *args,
                              struct atl_arena *arena)
 {

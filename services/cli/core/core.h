@@ -45,14 +45,10 @@ void cli_commands_list(const struct atl_service *const *contract, struct atl_are
 const struct cli_command *cli_commands_find(const struct cli_commands *commands, const char *noun,
                                             const char *verb);
 
-/* Returns the command that once had this verb, or NULL. */
-const struct cli_command *cli_commands_find_former(const struct cli_commands *commands, const char *noun,
-                                                   const char *verb);
-
-/* Returns the command for a verb that ends with a word such as ls, rm or show, or NULL. */
+/* Returns the command for a verb that ends with a word such as ls, rm or rollback, or NULL. */
 const struct cli_command *cli_commands_find_synonym(const struct cli_commands *commands, const char *noun,
                                                     const char *verb, struct atl_arena *arena);
-/* Tries the three functions above, in their order. */
+/* Tries the two functions above, in their order. */
 const struct cli_command *cli_commands_find_any(const struct cli_commands *commands, const char *noun,
                                                 const char *verb, struct atl_arena *arena);
 

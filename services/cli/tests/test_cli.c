@@ -11,7 +11,6 @@
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "core/core.h"
-#include "core/former.h"
 #include "core/units.h"
 
 struct fixture {
@@ -64,19 +63,20 @@ static void a_guest_is_named_by_its_id_alone(void **state)
 static void options_may_be_spelled_with_hyphens_or_underscores(void **state)
 {
     struct fixture *f = *state;
-    assert_atl_ok(
-        PARSE(f, "ha", "add", "vm:100", "--max-restart", "3", "--max_relocate=2", "--auto_rebalance", "0"),
-        &f->err);
+    assert_atl_ok(PARSE(f, "ha", "resource", "create", "vm:100", "--max-restart", "3", "--max_relocate=2",
+                        "--auto_rebalance", "0"),
+                  &f->err);
     assert_string_equal(param(f, "max_restart"), "3");
     assert_string_equal(param(f, "max_relocate"), "2");
     assert_string_equal(param(f, "auto-rebalance"), "0");
-    assert_int_equal(PARSE(f, "ha", "add", "vm:100", "--max-restarts", "3"), ATL_E_INVALID);
+    assert_int_equal(PARSE(f, "ha", "resource", "create", "vm:100", "--max-restarts", "3"), ATL_E_INVALID);
 }
 
 static void a_verb_may_be_two_words_and_its_first_word_lists_the_choices(void **state)
 {
     struct fixture *f = *state;
-    assert_atl_ok(PARSE(f, "ha", "rules", "add", "node-affinity", "near", "--resources", "vm:100"), &f->err);
+    assert_atl_ok(PARSE(f, "ha", "rule", "create", "node-affinity", "near", "--resources", "vm:100"),
+                  &f->err);
     assert_string_equal(f->args.command->verb, "rule create");
     assert_atl_ok(PARSE(f, "ha", "disarm", "freeze"), &f->err);
     assert_string_equal(param(f, "resource-mode"), "freeze");
@@ -85,19 +85,6 @@ static void a_verb_may_be_two_words_and_its_first_word_lists_the_choices(void **
         strstr(f->err.text, "'atoll ha rule' must be followed by one of: list, create, show, set, delete"));
     assert_int_equal(PARSE(f, "vm", "rule"), ATL_E_INVALID);
     assert_non_null(strstr(f->err.text, "unknown command 'atoll vm rule'"));
-}
-
-static void a_former_name_leads_to_its_command_and_help_hides_it(void **state)
-{
-    struct fixture *f = *state;
-    for (size_t i = 0; i < cli_former_name_count; i++) {
-        const struct cli_former_name *name = &cli_former_names[i];
-        ATL_BUF_AT_EXIT struct atl_buf help = {0};
-        assert_atl_ok(PARSE(f, name->noun, name->former, "--help"), &f->err);
-        assert_string_equal(f->args.command->verb, name->verb);
-        cli_help(&f->commands, name->noun, NULL, &help);
-        assert_null(strstr(help.data, atl_arena_format(&f->arena, "\n  %s  ", name->former)));
-    }
 }
 
 static void the_longest_name_wins_and_hyphens_may_join_its_words(void **state)
@@ -164,11 +151,11 @@ static void a_missing_id_is_reported(void **state)
 static void a_secret_on_the_command_line_is_refused(void **state)
 {
     struct fixture *f = *state;
-    assert_int_equal(PARSE(f, "access", "create-user", "--userid", "a@pve", "--password", "secret"),
+    assert_int_equal(PARSE(f, "access", "user", "create", "--userid", "a@pve", "--password", "secret"),
                      ATL_E_INVALID);
     assert_string_equal(f->err.field, "password");
     assert_null(strstr(f->err.text, "=secret"));
-    assert_atl_ok(PARSE(f, "access", "create-user", "--userid", "a@pve", "--password", "-"), &f->err);
+    assert_atl_ok(PARSE(f, "access", "user", "create", "--userid", "a@pve", "--password", "-"), &f->err);
     assert_int_equal(PARSE(f, "qemu", "list", "--token", "a@pve!b=c"), ATL_E_INVALID);
 }
 
@@ -218,7 +205,7 @@ static void join_needs_an_address_and_accepts_its_token_as_an_argument(void **st
     assert_string_equal(param(f, "hostname"), "10.0.0.1");
     assert_string_equal(param(f, "token"), "a/b/c");
     assert_int_equal(PARSE(f, "cluster", "join", "--token", "a/b/c"), ATL_E_INVALID);
-    assert_atl_ok(PARSE(f, "cluster", "remove", "n3"), &f->err);
+    assert_atl_ok(PARSE(f, "cluster", "member", "delete", "n3"), &f->err);
     assert_string_equal(param(f, "node"), "n3");
 }
 
@@ -304,13 +291,13 @@ static void completion_knows_which_list_has_the_next_word(void **state)
     assert_ptr_equal(LIVE(f, "node", "drain", "").rpc, &atl_rpc_cluster_v1_Cluster_ListNodes);
     assert_ptr_equal(LIVE(f, "vm", "migrate", "100", "--target", "n").rpc,
                      &atl_rpc_cluster_v1_Cluster_ListNodes);
-    struct cli_live token = LIVE(f, "user", "token", "a@pve", "");
+    struct cli_live token = LIVE(f, "user", "token", "show", "a@pve", "");
     assert_ptr_equal(token.rpc, &atl_rpc_access_v1_Access_ListTokens);
     assert_string_equal(token.params[0].value, "a@pve");
-    struct cli_live volume = LIVE(f, "storage", "volume", "local", "local:i");
+    struct cli_live volume = LIVE(f, "storage", "volume", "show", "local", "local:i");
     assert_ptr_equal(volume.rpc, &atl_rpc_storage_v1_Storage_ListContent);
     assert_string_equal(volume.key, "volid");
-    assert_ptr_equal(LIVE(f, "user", "delete-user", "").rpc, &atl_rpc_access_v1_Access_ListUsers);
+    assert_ptr_equal(LIVE(f, "user", "user", "delete", "").rpc, &atl_rpc_access_v1_Access_ListUsers);
     assert_null(LIVE(f, "pool", "create", "").rpc);
 }
 
@@ -482,7 +469,7 @@ static void every_change_prints_a_confirmation(void **state)
         if (rpc->flags & ATL_R_TASK && (rpc->words == NULL || rpc->words->done == NULL))
             fail_msg("%s: no confirmation message (done: in the proto)", rpc->name);
     }
-    assert_atl_ok(PARSE(f, "ha", "add", "vm:100"), &f->err);
+    assert_atl_ok(PARSE(f, "ha", "resource", "create", "vm:100"), &f->err);
     char *added ATL_FREE_AT_EXIT = confirmation(f, "null");
     assert_non_null(strstr(added, "vm:100 is under high availability"));
     assert_atl_ok(PARSE(f, "pool", "list"), &f->err);
@@ -625,7 +612,6 @@ int main(void)
         cmocka_unit_test(a_guest_is_named_by_its_id_alone),
         cmocka_unit_test(options_may_be_spelled_with_hyphens_or_underscores),
         cmocka_unit_test(a_verb_may_be_two_words_and_its_first_word_lists_the_choices),
-        cmocka_unit_test(a_former_name_leads_to_its_command_and_help_hides_it),
         cmocka_unit_test(the_longest_name_wins_and_hyphens_may_join_its_words),
         cmocka_unit_test(vm_and_ct_are_short_forms),
         cmocka_unit_test(a_verb_does_not_repeat_its_noun),

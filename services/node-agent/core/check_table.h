@@ -310,8 +310,9 @@ static const struct node_check node_store_damaged = {
     .code = "store-damaged",
     .kind = "store",
     .text = "Backup store {1} of node {node} has damaged backups.",
-    .remedy = "Find them with 'atoll datastore snapshots {1}'. Back their guests up again, delete those that "
-              "stay damaged, and verify the whole store.",
+    .remedy =
+        "Find them with 'atoll datastore snapshot list {1}'. Back their guests up again, delete those that "
+        "stay damaged, and verify the whole store.",
 };
 
 static const struct node_check node_store_job_failed = {
