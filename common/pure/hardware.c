@@ -40,7 +40,7 @@ char *atl_hardware_held_machine(const Atoll__Qemu__V1__Config *config,
 }
 
 void atl_hardware_adopt(Atoll__Qemu__V1__Config *config, const Atoll__Qemu__V1__MetaProperty *meta,
-                        int64_t version, struct atl_arena *arena)
+                        struct atl_arena *arena)
 {
     if (config->pci_layout != NULL)
         return;
@@ -48,7 +48,7 @@ void atl_hardware_adopt(Atoll__Qemu__V1__Config *config, const Atoll__Qemu__V1__
     if (config->has_hardware_version && config->hardware_version < ATL_HARDWARE_VERSION)
         return;
     if (!config->has_hardware_version && !atl_text_is(config->arch, "aarch64"))
-        pb_qemu_config_set_hardware_version(config, version);
+        pb_qemu_config_set_hardware_version(config, ATL_HARDWARE_VERSION);
 
     char *type = atl_hardware_held_machine(config, meta, 0, arena);
     if (type == NULL)

@@ -5,16 +5,7 @@
 #include "atoll/qemu/v1/qemu.pb-c.h"
 #include "pure/arena.h"
 
-enum {
-    ATL_HARDWARE_VERSION = 3,       /* the newest `hardware-version` */
-    ATL_HARDWARE_PROTOCOL_MINOR = 1 /* a node with a lower one takes that version for a missing setting */
-};
-
-/* The version of a guest that names none. has_older_node: any node may have to start the guest. */
-static inline int64_t atl_hardware_version(bool has_older_node)
-{
-    return has_older_node ? 2 : ATL_HARDWARE_VERSION;
-}
+enum { ATL_HARDWARE_VERSION = 3 }; /* the newest `hardware-version` */
 
 #define ATL_QEMU_RELEASE(major, minor) ((major) * 100U + (minor))
 /* Returns the release in "7.2.22" or "pc-q35-7.2+pve1". Returns 0 for NULL and for a text without one. */
@@ -30,11 +21,11 @@ char *atl_hardware_held_machine(const Atoll__Qemu__V1__Config *config,
 
 /*
  * Writes `pci-layout`, `hardware-version` and `machine` into the settings of a guest, or a snapshot, that
- * comes from Proxmox VE. Settings with a `pci-layout` come from Atoll and stay as they are. `version` is the
- * result of atl_hardware_version(). meta may be NULL. The caller must store it unchanged, also if it is
- * missing, because each start takes the age of the guest from it.
+ * comes from Proxmox VE. Settings with a `pci-layout` come from Atoll and stay as they are. meta may be NULL.
+ * The caller must store it unchanged, also if it is missing, because each start takes the age of the guest
+ * from it.
  */
 void atl_hardware_adopt(Atoll__Qemu__V1__Config *config, const Atoll__Qemu__V1__MetaProperty *meta,
-                        int64_t version, struct atl_arena *arena);
+                        struct atl_arena *arena);
 
 #endif

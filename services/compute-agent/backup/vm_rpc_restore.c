@@ -260,7 +260,6 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
                                                 .vmid = op->in->vmid,
                                                 .storage = op->in->storage,
                                                 .storage_map = op->in->storage_map,
-                                                .has_older_node = compute_vm_older_node(op->qemu) != NULL,
                                                 .unique = op->in->unique};
     if (code == ATL_OK)
         code = compute_restore_plan(&input, arena, &op->plan, &op->error);

@@ -48,8 +48,7 @@ static enum atl_code admit_vm(struct admission *admission, struct atl_buf *out, 
     Atoll__Qemu__V1__CreateRequest create = pb_qemu_create_request();
     Atoll__Qemu__V1__Config *config = create.config = file.main->config;
     create.vmid = admission->vmid;
-    atl_hardware_adopt(config, file.main->state->meta,
-                       atl_hardware_version(compute_vm_older_node(qemu) != NULL), admission->arena);
+    atl_hardware_adopt(config, file.main->state->meta, admission->arena);
     choose_startup(admission, true, &config->startup);
     ATL_TRY(compute_vm_check_config_permission(qemu, admission->request, create.vmid, NULL, config, err));
     ATL_TRY(compute_vm_check_create_permission(qemu, admission->request, &create, err));

@@ -7,7 +7,6 @@
 #include "atoll/qemu/v1/guest.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
-#include "bus/directory.h"
 #include "bus/handlers.h"
 #include "bus/index.h"
 #include "core/vm/cloudinit.h"
@@ -17,17 +16,10 @@
 #include "guest/preview.h"
 #include "io/log.h"
 #include "pure/codec.h"
-#include "pure/hardware.h"
 #include "pure/text.h"
 #include "vm/hooks.h"
 
 /* --- shared --- */
-
-const char *compute_vm_older_node(const struct compute_vm_module *qemu)
-{
-    return atl_directory_find_older(qemu->compute->program->directory, qemu->compute->options.node,
-                                    ATL_HARDWARE_PROTOCOL_MINOR);
-}
 
 Atoll__Qemu__V1__Work *compute_vm_task_spec_new(const struct compute_vm_module *qemu,
                                                 struct atl_request *request, uint32_t vmid,
@@ -41,7 +33,6 @@ Atoll__Qemu__V1__Work *compute_vm_task_spec_new(const struct compute_vm_module *
     spec->libvirt_uri = atl_arena_strdup(arena, options->libvirt_uri);
     spec->accel = atl_arena_strdup(arena, qemu->accel ?: "auto"); /* "auto": the worker waits for the probe */
     spec->qemu_user = atl_arena_strdup(arena, options->qemu_user);
-    spec->older_node = atl_arena_copy_text(arena, compute_vm_older_node(qemu));
     if (request != NULL && atl_request_principal(request)->user != NULL)
         spec->user = atl_arena_strdup(arena, atl_request_principal(request)->user);
     return spec;

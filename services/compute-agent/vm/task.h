@@ -220,10 +220,6 @@ const char *compute_vm_missing_model(struct compute_vm_task *worker, const Atoll
 /* Adds a machine version to the new settings of a Windows guest. present: its settings so far, or NULL. */
 void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *set,
                             const Atoll__Qemu__V1__Config *present);
-/* Returns the `hardware-version` of a new VM, and logs why if it is not the newest. */
-int64_t compute_vm_choose_hardware(struct compute_vm_task *worker);
-/* Warns if a node of the cluster lacks the `hardware-version` in `set`, which may be NULL. */
-void compute_vm_warn_of_older_node(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set);
 /* The part of compute_vm_machine() for the guest's age, the processor model and the devices in `args`. */
 void compute_vm_find_models(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
                             struct compute_machine *machine);

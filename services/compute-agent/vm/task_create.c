@@ -15,6 +15,7 @@
 #include "guest/task_volumes.h"
 #include "io/random.h"
 #include "pure/buf.h"
+#include "pure/hardware.h"
 #include "pure/number.h"
 #include "pure/text.h"
 #include "vm/hooks.h"
@@ -36,7 +37,7 @@ static enum atl_code fill_defaults(struct compute_vm_task *worker, struct atl_er
     if (worker->file.main->config->pci_layout == NULL && !compute_is_arm(worker->file.main->config))
         pb_qemu_config_copy_pci_layout(worker->file.main->config, &worker->arena, "fixed");
     if (!worker->file.main->config->has_hardware_version && !compute_is_arm(worker->file.main->config))
-        pb_qemu_config_set_hardware_version(worker->file.main->config, compute_vm_choose_hardware(worker));
+        pb_qemu_config_set_hardware_version(worker->file.main->config, ATL_HARDWARE_VERSION);
     return ATL_OK;
 }
 

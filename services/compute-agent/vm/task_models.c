@@ -135,24 +135,6 @@ void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Con
     atl_task_log(worker->task, "machine: Windows keeps its hardware with the fixed version %s", type);
 }
 
-int64_t compute_vm_choose_hardware(struct compute_vm_task *worker)
-{
-    const char *older = worker->spec->older_node;
-    if (older != NULL)
-        atl_task_log(worker->task, "hardware-version: the VM gets 2, because node '%s' is not upgraded",
-                     older);
-    return atl_hardware_version(older != NULL);
-}
-
-void compute_vm_warn_of_older_node(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
-{
-    if (set != NULL && compute_has_hardware_3(set) && worker->spec->older_node != NULL)
-        atl_task_warn(worker->task,
-                      "hardware-version: node '%s' would start the VM with version 1; upgrade that node, or "
-                      "keep the VM off it",
-                      worker->spec->older_node);
-}
-
 static void find_age(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
                      struct compute_machine *machine)
 {

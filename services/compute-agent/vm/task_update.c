@@ -38,7 +38,6 @@ void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V
             atl_task_warn(worker->task,
                           "%s stays a read-only base volume, so the VM cannot start; make a full clone",
                           disk->name);
-    compute_vm_warn_of_older_node(worker, set);
     const char *missing = compute_vm_missing_model(worker, set);
     if (missing != NULL)
         atl_task_warn(worker->task, "%s", missing);

@@ -95,8 +95,6 @@ Atoll__Qemu__V1__File *compute_vm_find_settings(struct compute_file *file, const
 Atoll__Qemu__V1__Work *compute_vm_task_spec_new(const struct compute_vm_module *qemu,
                                                 struct atl_request *request, uint32_t vmid,
                                                 struct atl_arena *arena);
-/* Returns a node of the cluster that lacks the newest `hardware-version`, or NULL. */
-const char *compute_vm_older_node(const struct compute_vm_module *qemu);
 /* Generates missing MAC addresses with the prefix from datacenter.cfg. set may be NULL. */
 void compute_vm_fill_macs(const struct compute_vm_module *qemu, Atoll__Qemu__V1__Config *set,
                           struct atl_arena *arena);

@@ -198,15 +198,6 @@ static void a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back(v
     assert_null(strstr(report, "if VM 100 runs"));
 }
 
-static void guests_get_the_hardware_that_all_nodes_know(void **state)
-{
-    IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
-    import_rig_init(&rig, "==> .state/directory/n2\n\n\003::1"); /* a record with only an address */
-    assert_has(plan(&rig, VM), "VMs get hardware-version 2, because node 'n2' is not upgraded");
-    assert_has((const char *)config_tree_get(&rig.tree, VM_HERE)->bytes, "hardware-version: 2\n");
-}
-
 static void an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not(void **state)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
@@ -449,7 +440,6 @@ int main(void)
         cmocka_unit_test(every_faulty_line_is_reported),
         cmocka_unit_test(a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest),
         cmocka_unit_test(a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back),
-        cmocka_unit_test(guests_get_the_hardware_that_all_nodes_know),
         cmocka_unit_test(an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not),
         cmocka_unit_test(a_newer_copy_updates_a_guest_only_while_it_waits),
         cmocka_unit_test(a_second_plan_completes_an_import_that_stopped_after_any_file),

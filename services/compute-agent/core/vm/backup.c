@@ -218,11 +218,7 @@ static void keep_hardware(struct planner *planner, Atoll__Qemu__V1__File *settin
         pb_qemu_config_set_hardware_version(settings->config, overrides->hardware_version);
     if (has_automatic_layout(meta))
         return;
-    if (planner->input->has_older_node && settings->config->pci_layout == NULL &&
-        !settings->config->has_hardware_version)
-        add_remark(planner, "hardware-version: the VM gets 2, because not all nodes are upgraded");
-    atl_hardware_adopt(settings->config, meta, atl_hardware_version(planner->input->has_older_node),
-                       planner->arena);
+    atl_hardware_adopt(settings->config, meta, planner->arena);
 }
 
 /* Other writers put comments with their own data anywhere in the file. They are not the description. */

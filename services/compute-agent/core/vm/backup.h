@@ -55,8 +55,7 @@ struct compute_restore_input {
     const char *storage;     /* NULL: each disk returns to its storage */
     const char *storage_map; /* or NULL; it has precedence */
     bool unique;
-    bool has_older_node; /* see atl_hardware_version() */
-    bool is_unfinished;  /* an earlier restore may have left disks of `present` half written */
+    bool is_unfinished; /* an earlier restore may have left disks of `present` half written */
 };
 
 struct compute_restore_plan {

@@ -226,7 +226,7 @@ static void keep_hardware(struct importer_import *import, struct importer_guest 
     const Atoll__Qemu__V1__File *file = read_hardware(section, &arena);
     for (size_t i = 0; i < ATL_COUNT(keys); i++)
         before[i] = atl_message_text(&atl_msg_qemu_v1_Config, &file->config->base, keys[i], &arena);
-    atl_hardware_adopt(file->config, file->state->meta, importer_choose_hardware(import), &arena);
+    atl_hardware_adopt(file->config, file->state->meta, &arena);
 
     for (size_t i = 0; i < ATL_COUNT(keys); i++) {
         const char *value = atl_message_text(&atl_msg_qemu_v1_Config, &file->config->base, keys[i], &arena);

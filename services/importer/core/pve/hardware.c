@@ -1,41 +1,9 @@
-/* Chooses the hardware of a VM: its version, and a machine type or processor in place of one that QEMU lacks.
- */
+/* Checks the UUID of a VM, and chooses a machine type or processor in place of one that QEMU lacks. */
 #include <strings.h>
 
-#include "atoll/store/v1/directory.atl.h"
 #include "core/pve/planner.h"
-#include "pure/hardware.h"
 #include "pure/lines.h"
-#include "pure/pack.h"
 #include "pure/text.h"
-
-static bool is_older_node(const struct importer_import *import, const char *node)
-{
-    const struct config_file *file =
-        config_tree_get(import->in.tree, atl_arena_format(import->arena, ".state/directory/%s", node));
-    if (file == NULL || strcmp(node, import->in.node) == 0)
-        return false;
-    const Atoll__Store__V1__DirectoryNode *record =
-        (const void *)atl_unpack(&atl_msg_store_v1_DirectoryNode, file->bytes, file->size, import->arena);
-    return record == NULL || record->protocol_minor < ATL_HARDWARE_PROTOCOL_MINOR;
-}
-
-int64_t importer_choose_hardware(struct importer_import *import)
-{
-    const struct atl_list *nodes = &import->in.nodes;
-    size_t at = 0;
-    if (import->hardware_version != 0)
-        return import->hardware_version;
-    while (at < nodes->count && !is_older_node(import, nodes->items[at]))
-        at++;
-    import->hardware_version = atl_hardware_version(at < nodes->count);
-    if (at < nodes->count)
-        importer_note(import, IMPORTER_WARNING, 0,
-                      "VMs get hardware-version %" PRId64
-                      ", because node '%s' is not upgraded; old guests may find other devices",
-                      import->hardware_version, nodes->items[at]);
-    return import->hardware_version;
-}
 
 static const char *uuid_of(const struct config_doc *doc, struct atl_arena *arena)
 {

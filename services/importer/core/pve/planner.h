@@ -66,8 +66,7 @@ struct importer_import {
     struct atl_map storages; /* by old id */
     struct atl_map guests;   /* by id */
     struct atl_map facts;
-    struct atl_map uuids;     /* the id of the VM that has each; filled at the first use */
-    int64_t hardware_version; /* 0: not chosen yet */
+    struct atl_map uuids; /* the id of the VM that has each; filled at the first use */
     struct config_doc *our_storages;
     struct config_doc *vnets;
     struct config_doc *cpu_models;
@@ -189,8 +188,6 @@ struct config_doc *importer_read_cron(struct importer_import *import,
 void importer_export_guest(struct config_doc *doc, const struct config_doc *storages,
                            struct atl_list *warnings);
 
-/* hardware.c: returns the `hardware-version` for the guests, and reports why if it is not the newest. */
-int64_t importer_choose_hardware(struct importer_import *import);
 /* Warns if another VM has the guest's UUID. */
 void importer_check_uuid(struct importer_import *import, const struct importer_guest *guest,
                          bool is_restored);
