@@ -1,7 +1,6 @@
 /* VM migration: messages between the two workers, and shared helpers. */
 #include "migration/move.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +8,6 @@
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "guest/handover.h"
 #include "guest/task_volumes.h"
-#include "pure/text.h"
 
 enum { HEADER_SIZE = 4, MESSAGE_MAX = 4 << 20 };
 
@@ -130,23 +128,6 @@ enum atl_code compute_move_own_volumes(struct compute_vm_task *worker, const cha
 }
 
 /* --- host information --- */
-
-const char *compute_move_processor(struct compute_vm_task *worker)
-{
-    char line[512];
-    const char *found = NULL;
-    FILE *file = fopen("/proc/cpuinfo", "re");
-    while (file != NULL && found == NULL && fgets(line, sizeof line, file) != NULL) {
-        const char *colon = strchr(line, ':');
-        line[strcspn(line, "\n")] = '\0';
-        if (atl_text_begins(line, "model name") && colon != NULL)
-            found = atl_arena_strdup(&worker->arena, colon + 1 + strspn(colon + 1, " "));
-    }
-
-    if (file != NULL)
-        (void)fclose(file); /* read-only */
-    return found;
-}
 
 const char *compute_move_accel(struct compute_vm_task *worker)
 {

@@ -135,8 +135,7 @@ void compute_move_jobs_cancel(struct compute_vm_task *worker, const struct compu
 
 /* --- host information --- */
 
-/* The CPU model and the accelerator of this node. Valid as long as the worker's arena. */
-const char *compute_move_processor(struct compute_vm_task *worker);
+/* The accelerator of this node. Valid as long as the worker's arena. */
 const char *compute_move_accel(struct compute_vm_task *worker);
 
 /* Lists the guest's volumes on local storages, NULL-terminated. Errors: the volumes cannot be listed. */

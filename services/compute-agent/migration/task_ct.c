@@ -84,9 +84,12 @@ static enum atl_code survey_storage(struct compute_ct_move_op *move_op, const ch
         .stream = reply->stream,
         .takes_snapshots = reply->has_takes_snapshots ? reply->takes_snapshots : reply->n_format > 1,
         .avail_bytes = reply->has_avail_bytes ? reply->avail_bytes : 0};
-    if (ret->usable && compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Conversions_ListReceivable,
-                                                   &request.base, false, &output, NULL) == ATL_OK)
-        ret->packs_folders = ((const Atoll__Storage__V1__ReceivableFormats *)output)->packs_folders;
+    if (!ret->usable)
+        return ATL_OK;
+
+    ATL_TRY(compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Conversions_ListReceivable,
+                                        &request.base, false, &output, err));
+    ret->packs_folders = ((const Atoll__Storage__V1__ReceivableFormats *)output)->packs_folders;
     return ATL_OK;
 }
 

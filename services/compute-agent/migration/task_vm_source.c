@@ -139,17 +139,15 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
     ATL_TRY(compute_vm_read_config(worker, err));
     ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, worker->file.main->state->lock, err));
     ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
-    *input =
-        (struct compute_move_input){.vmid = worker->spec->vmid,
-                                    .file = &worker->file,
-                                    .running = state != COMPUTE_STOPPED,
-                                    .online = move->has_online && move->online,
-                                    .force = move->has_force && move->force,
-                                    .with_local_disks = move->has_with_local_disks && move->with_local_disks,
-                                    .storages = move->storages,
-                                    .source = {.accel = compute_move_accel(worker),
-                                               .processor = compute_move_processor(worker),
-                                               .qemu_version = compute_vm_qemu_version(worker)}};
+    *input = (struct compute_move_input){
+        .vmid = worker->spec->vmid,
+        .file = &worker->file,
+        .running = state != COMPUTE_STOPPED,
+        .online = move->has_online && move->online,
+        .force = move->has_force && move->force,
+        .with_local_disks = move->has_with_local_disks && move->with_local_disks,
+        .storages = move->storages,
+        .source = {.accel = compute_move_accel(worker), .qemu_version = compute_vm_qemu_version(worker)}};
     source->was_running = state == COMPUTE_RUNNING;
     if (input->running && worker->driver->qmp == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, "online", "the driver '%s' cannot migrate a running guest",
@@ -243,11 +241,9 @@ static void store_target_info(struct compute_move_source *source, const Atoll__Q
         bridges[i] = host_info->missing_bridge[i];
     bridges[host_info->n_missing_bridge] = NULL;
     input->target = (struct compute_move_node){.accel = host_info->accel,
-                                               .processor = host_info->processor,
                                                .qemu_version = host_info->qemu_version,
                                                .hardware_version = host_info->hardware_version,
-                                               .cpu = host_info->cpu,
-                                               .compares_cpu = host_info->compares_cpu};
+                                               .cpu = host_info->cpu};
     input->missing_bridges = bridges;
     input->target_storages = storages;
     input->target_storage_count = host_info->n_storage;
@@ -399,8 +395,6 @@ static enum atl_code send_streams(struct compute_move_source *source, struct atl
  */
 static char *describe_domain(struct compute_move_source *source, const char *xml)
 {
-    if (!source->input.target.compares_cpu && source->cpu != NULL && source->cpu->n_unavailable == 0)
-        xml = compute_move_xml_enforce_cpu(xml, &source->worker.arena);
     if (compute_domain_has_layers(xml))
         return compute_move_xml_without_bases(xml, &source->worker.arena);
     for (size_t i = 0; i < source->input.volume_count; i++)
@@ -476,7 +470,7 @@ enum atl_code compute_move_source_hand_over(struct compute_move_source *source, 
     pb_qemu_migration_message_set_stay_paused(&message, !source->was_running);
     if (source->input.running && !is_remote(source)) {
         message.connections = compute_move_read_connections(&source->worker);
-        pb_qemu_migration_message_set_wants_owned(&message, true); /* an older target ignores it */
+        pb_qemu_migration_message_set_wants_owned(&message, true);
     }
 
     ATL_TRY(compute_move_send_message(&source->link, COMPUTE_STEP_COMMIT, &message, err));

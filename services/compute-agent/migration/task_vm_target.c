@@ -130,8 +130,9 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
     info->stream = reply->stream;
     info->format = reply->format;
     info->n_format = reply->n_format;
-    if (info->usable && atl_task_call(target->worker.task, &atl_rpc_storage_v1_Conversions_ListReceivable,
-                                      &request.base, 0, &target->worker.arena, &output, NULL) == ATL_OK) {
+    if (info->usable) {
+        ATL_TRY(atl_task_call(target->worker.task, &atl_rpc_storage_v1_Conversions_ListReceivable,
+                              &request.base, 0, &target->worker.arena, &output, err));
         const Atoll__Storage__V1__ReceivableFormats *receivable = (const void *)output;
         info->format = receivable->format;
         info->n_format = receivable->n_format;
@@ -147,11 +148,9 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
                                Atoll__Qemu__V1__HostInfo *info, struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
-    const char *processor = compute_move_processor(worker);
     const char *version = compute_vm_qemu_version(worker);
     enum compute_state state = COMPUTE_STOPPED;
     info->accel = atl_arena_strdup(&worker->arena, compute_move_accel(worker));
-    info->processor = atl_arena_copy_text(&worker->arena, processor);
     info->qemu_version = atl_arena_copy_text(&worker->arena, version);
     pb_qemu_host_info_set_hardware_version(info, ATL_HARDWARE_VERSION);
     info->missing_bridge = atl_arena_array(&worker->arena, char *, ask->n_bridge + 1);
@@ -341,19 +340,6 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
     return code;
 }
 
-/* An older source does not describe the guest's processor, so this node must provide the whole model. */
-static enum atl_code check_whole_model(const struct compute_processor_domain *domain, struct atl_error *err)
-{
-    Atoll__Qemu__V1__Processor here = pb_qemu_processor();
-    ATL_TRY(compute_processor_read_unavailable(domain, &here, err));
-    if (here.n_unavailable == 0)
-        return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, "cpu",
-                    "cpu: the processor of the target lacks features of the guest's model: %s; if the source "
-                    "lacks them too, upgrade the source first",
-                    compute_processor_name_features(here.unavailable, here.n_unavailable, domain->arena));
-}
-
 /* QEMU leaves out the features that its host lacks, and would accept the guest's state without them. */
 static enum atl_code check_processor(struct target *target, struct atl_error *err)
 {
@@ -363,7 +349,7 @@ static enum atl_code check_processor(struct target *target, struct atl_error *er
     if (!compute_processor_is_readable(worker->driver, worker->file.main->config))
         return ATL_OK;
     if (target->prepare->cpu == NULL)
-        return check_whole_model(&domain, err);
+        return atl_fail(err, ATL_E_INVALID, "cpu", "cpu: the source has not described the guest's processor");
 
     ATL_TRY(compute_processor_compare(&domain, target->prepare->cpu, &loss, err));
     return loss == NULL ? ATL_OK

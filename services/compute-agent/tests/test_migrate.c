@@ -190,21 +190,19 @@ static Atoll__Qemu__V1__Processor *build_processor(const char *features, const c
     return processor;
 }
 
-/* Returns the obstacle, or "". An older target offers nothing. */
+/* Returns the obstacle, or "". */
 static const char *check_processors(const Atoll__Qemu__V1__Processor *guest,
-                                    const Atoll__Qemu__V1__Processor *offer, const char *target_name,
-                                    struct atl_arena *arena)
+                                    const Atoll__Qemu__V1__Processor *offer, struct atl_arena *arena)
 {
     struct compute_file file;
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     compute_file_new(arena, &file);
-    const struct compute_move_input input = {
-        .vmid = 100,
-        .file = &file,
-        .running = true,
-        .online = true,
-        .source = {.accel = "kvm", .processor = "Gold 6230", .cpu = guest},
-        .target = {.accel = "kvm", .processor = target_name, .cpu = offer, .compares_cpu = offer != NULL}};
+    const struct compute_move_input input = {.vmid = 100,
+                                             .file = &file,
+                                             .running = true,
+                                             .online = true,
+                                             .source = {.accel = "kvm", .cpu = guest},
+                                             .target = {.accel = "kvm", .cpu = offer}};
     compute_move_check(&input, errors);
     return errors->count > 0 ? errors->items[0].text : "";
 }
@@ -232,27 +230,9 @@ static void processors_are_compared_by_what_the_guest_has(void **state)
     for (size_t i = 0; i < ATL_COUNT(targets); i++) {
         const Atoll__Qemu__V1__Processor *offer =
             build_processor(targets[i].features, targets[i].vendor, targets[i].bits, &arena);
-        assert_string_equal(check_processors(host, offer, "Gold 6248", &arena), targets[i].obstacle);
-        assert_string_equal(check_processors(named, offer, "Gold 6248", &arena), "");
+        assert_string_equal(check_processors(host, offer, &arena), targets[i].obstacle);
+        assert_string_equal(check_processors(named, offer, &arena), "");
     }
-}
-
-static void an_older_target_needs_the_same_name_unless_it_can_enforce_the_model(void **state)
-{
-    (void)state;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Qemu__V1__Processor *host = build_processor("aes", "GenuineIntel", 46, &arena);
-    Atoll__Qemu__V1__Processor *named = build_processor("aes", NULL, 0, &arena);
-    size_t capacity = 0;
-    assert_string_equal(check_processors(host, NULL, "Gold 6230", &arena), "");
-    assert_non_null(strstr(check_processors(host, NULL, "Gold 6248", &arena), "upgrade the target"));
-    assert_string_equal(check_processors(named, NULL, "Gold 6248", &arena), "");
-    pb_qemu_processor_add_unavailable(named, &arena, &capacity, atl_arena_strdup(&arena, "rtm"));
-    assert_non_null(strstr(check_processors(named, NULL, "Gold 6248", &arena), "upgrade the target"));
-
-    const char *enforced = compute_move_xml_enforce_cpu("<domain type='kvm'></domain>", &arena);
-    assert_non_null(strstr(enforced, "<qemu:arg value='x86_64-cpu.enforce=on'/>"));
-    assert_string_equal(compute_move_xml_enforce_cpu(enforced, &arena), enforced);
 }
 
 static void a_feature_cannot_carry_an_option_of_qemu(void **state)
@@ -460,7 +440,6 @@ int main(void)
         cmocka_unit_test(plans_list_volumes_and_obstacles),
         cmocka_unit_test(a_moved_volume_has_its_new_name_everywhere),
         cmocka_unit_test(processors_are_compared_by_what_the_guest_has),
-        cmocka_unit_test(an_older_target_needs_the_same_name_unless_it_can_enforce_the_model),
         cmocka_unit_test(a_feature_cannot_carry_an_option_of_qemu),
         cmocka_unit_test(the_tree_decides_once),
         cmocka_unit_test(the_domain_has_the_paths_of_the_target),

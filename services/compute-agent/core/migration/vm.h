@@ -84,12 +84,10 @@ struct compute_move_storage {
 };
 
 struct compute_move_node {
-    const char *accel;     /* "kvm", "tcg" */
-    const char *processor; /* host CPU model, or NULL */
+    const char *accel; /* "kvm", "tcg" */
     const char *qemu_version;
-    int64_t hardware_version;              /* the newest of the target; 0: it has those up to 2 */
+    int64_t hardware_version;              /* the newest of the target */
     const Atoll__Qemu__V1__Processor *cpu; /* the guest's on the source, the offer of the target; or NULL */
-    bool compares_cpu;                     /* a target of an earlier release does not */
 };
 
 struct compute_move_input {
@@ -152,9 +150,6 @@ struct compute_move_text {
 ATL_MUST_CHECK enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *texts,
                                               size_t count, struct atl_arena *arena, struct atl_buf *out,
                                               struct atl_error *err);
-
-/* Makes QEMU refuse to start if its host lacks a feature of the domain's processor model. In the arena. */
-const char *compute_move_xml_enforce_cpu(const char *xml, struct atl_arena *arena);
 
 /* Moves the sockets of a domain that another node has saved into run_dir, which ends with /qemu/VMID. */
 const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, struct atl_arena *arena);

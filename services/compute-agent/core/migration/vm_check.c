@@ -140,7 +140,7 @@ static bool supports_format(const struct compute_move_storage *storage, const ch
     return false;
 }
 
-/* No node receives a vmdk image, although an earlier release lists that format. */
+/* True if the volume must arrive as a raw image. No node receives a vmdk image. */
 static bool needs_conversion(const struct compute_move_input *input, const struct compute_move_volume *volume)
 {
     if (volume->move != COMPUTE_MOVE_COPY || volume->generation != NULL || volume->format == NULL)
@@ -315,7 +315,7 @@ static void check_machine(const struct compute_move_input *input, struct atl_err
     const struct compute_move_node *source = &input->source;
     const struct compute_move_node *target = &input->target;
     const int64_t hardware = input->file->main->config->hardware_version;
-    if (hardware > (target->hardware_version ?: 2))
+    if (hardware > target->hardware_version)
         atl_errors_add(errors, "hardware-version",
                        "the target does not know hardware-version %" PRId64 "; upgrade it first", hardware);
     if (!input->running)
@@ -327,17 +327,6 @@ static void check_machine(const struct compute_move_input *input, struct atl_err
         compare_versions(source->qemu_version, target->qemu_version) > 0)
         atl_errors_add(errors, "machine", "this node has QEMU %s, but the target has the older version %s",
                        source->qemu_version, target->qemu_version);
-}
-
-/*
- * A target of an earlier release compares nothing. Its QEMU can enforce a named model, but only one that the
- * source provides completely.
- */
-static bool needs_same_processor(const struct compute_move_input *input)
-{
-    const Atoll__Qemu__V1__Processor *guest = input->source.cpu;
-    return !input->target.compares_cpu && guest->uses_kvm &&
-           (guest->vendor != NULL || guest->n_unavailable > 0);
 }
 
 static void check_processor(const struct compute_move_input *input, struct atl_arena *arena,
@@ -352,13 +341,6 @@ static void check_processor(const struct compute_move_input *input, struct atl_a
         target->cpu != NULL ? compute_processor_find_loss(source->cpu, target->cpu, arena) : NULL;
     if (loss != NULL)
         atl_errors_add(errors, "cpu", "the processor of the target %s", loss);
-    if (needs_same_processor(input) &&
-        (source->processor == NULL || !atl_text_is(target->processor, source->processor)))
-        atl_errors_add(
-            errors, "cpu",
-            "the guest runs on %s, but the target has %s; upgrade the target, so that it can compare "
-            "the features",
-            source->processor ?: "an unknown processor", target->processor ?: "an unknown processor");
 }
 
 void compute_move_check(const struct compute_move_input *input, struct atl_errors *errors)

@@ -90,15 +90,6 @@ static enum atl_code add_incoming(const char *xml, struct atl_buf *out, struct a
     return add_option(xml, &wait, out, err);
 }
 
-const char *compute_move_xml_enforce_cpu(const char *xml, struct atl_arena *arena)
-{
-    static const struct qemu_option enforce = {
-        "<qemu:arg value='-global'/><qemu:arg value='x86_64-cpu.enforce=on'/>", "x86_64-cpu.enforce=on"};
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    /* The target refuses an invalid domain. */
-    return add_option(xml, &enforce, &out, NULL) == ATL_OK ? atl_arena_strdup(arena, out.data) : xml;
-}
-
 enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *texts, size_t count,
                                struct atl_arena *arena, struct atl_buf *out, struct atl_error *err)
 {

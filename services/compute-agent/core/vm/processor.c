@@ -22,7 +22,8 @@ static bool has_feature(const Atoll__Qemu__V1__Processor *processor, const char 
     return false;
 }
 
-const char *compute_processor_name_features(char *const *features, size_t count, struct atl_arena *arena)
+/* Returns "avx2, bmi2". A long list ends with the number of the other names. */
+static const char *name_features(char *const *features, size_t count, struct atl_arena *arena)
 {
     const char *text = "";
     for (size_t i = 0; i < count && i < NAMED_FEATURES_MAX; i++)
@@ -46,7 +47,7 @@ const char *compute_processor_find_loss(const Atoll__Qemu__V1__Processor *guest,
             lost[count++] = guest->feature[i];
     if (count > 0)
         return atl_arena_format(arena, "lacks features that the guest has: %s",
-                                compute_processor_name_features(lost, count, arena));
+                                name_features(lost, count, arena));
 
     if (offer->address_bits >= guest->address_bits)
         return NULL;

@@ -15,9 +15,6 @@ enum { COMPUTE_FEATURES_MAX = 1024 };
 const char *compute_processor_find_loss(const Atoll__Qemu__V1__Processor *guest,
                                         const Atoll__Qemu__V1__Processor *offer, struct atl_arena *arena);
 
-/* Returns "avx2, bmi2". A long list ends with the number of the other names. */
-const char *compute_processor_name_features(char *const *features, size_t count, struct atl_arena *arena);
-
 /* Checks a description from another node. Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code compute_processor_check(const Atoll__Qemu__V1__Processor *guest,
                                                      struct atl_error *err);
