@@ -64,8 +64,6 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
         pb_lxc_get_status_reply_set_qmpstatus(row, "paused");
     row->has_init_pid = guest->run.init > 0;
     row->init_pid = guest->run.init;
-    if (row->has_init_pid && !is_listed)
-        row->pid = atl_arena_format(arena, "%d", guest->run.init);
     row->cpu = row->cpus > 0 ? guest->cpu_cores / row->cpus : 0;
     row->mem = (int64_t)use.memory_bytes;
     row->swap = (int64_t)use.swap_bytes;

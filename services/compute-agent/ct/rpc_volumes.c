@@ -19,9 +19,8 @@ static const struct operation {
     const char *type;
     const char *lock; /* NULL: the container may start afterwards with the settings from before */
 } operations[] = {
-    {"vzsnapshot", NULL},   {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"},
-    {"vztemplate", "disk"}, {"move_volume", "disk"}, {"vzbackup", NULL},
-    {"vzrestore", "disk"},  {"vzresize", NULL},      {"resize", NULL},
+    {"vzsnapshot", NULL},    {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"}, {"vztemplate", "disk"},
+    {"move_volume", "disk"}, {"vzbackup", NULL},      {"vzrestore", "disk"},      {"resize", NULL},
 };
 
 static const struct operation *find_operation(const char *type)

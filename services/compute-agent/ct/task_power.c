@@ -167,7 +167,6 @@ const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzcreate", compute_ct_task_create},
     {"vzdestroy", compute_ct_task_destroy},
     {"vzclone", compute_ct_task_create},
-    {"vzresize", compute_ct_task_resize}, /* queued by an earlier release */
     {"vzsnapshot", compute_ct_task_snapshot},
     {"vzdelsnapshot", compute_ct_task_delete_snapshot},
     {"vzrollback", compute_ct_task_roll_back},

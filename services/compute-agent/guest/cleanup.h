@@ -56,7 +56,7 @@ void compute_cleanup_creation_ended(struct compute_cleanup *cleanup, const struc
 
 /*
  * Returns whether the file is the reservation that a create task recorded in `reserved`, not that of a later
- * guest with the same id. Tasks of older versions record none (NULL) and match any file.
+ * guest with the same id. A task without a reservation (NULL) matches any file.
  */
 bool compute_cleanup_is_reservation(const struct atl_file *file, const Atoll__Bus__V1__Revision *reserved);
 

@@ -94,9 +94,8 @@ static enum atl_code check_growth(struct compute_guest_task *guest,
 {
     const ProtobufCMessage *output = NULL;
     request->vmid = guest->vmid;
-    enum atl_code code = atl_task_call(guest->task, &atl_rpc_pool_v1_Pools_CheckGrowth, &request->base, 0,
-                                       guest->arena, &output, err);
-    return code == ATL_E_UNIMPLEMENTED ? ATL_OK : code; /* an older config-store knows no limits */
+    return atl_task_call(guest->task, &atl_rpc_pool_v1_Pools_CheckGrowth, &request->base, 0, guest->arena,
+                         &output, err);
 }
 
 enum atl_code compute_guest_check_file(struct compute_guest_task *guest, const struct atl_buf *text,

@@ -102,7 +102,6 @@ static void fill_cpu(Atoll__Node__V1__GetStatusReply *reply, const struct node_m
     pb_node_get_status_reply_cpuinfo_set_user_hz(info, sysconf(_SC_CLK_TCK));
     reply->cpuinfo = info;
     pb_node_get_status_reply_set_cpu(reply, module->cpu);
-    pb_node_get_status_reply_set_wait(reply, (int64_t)module->wait);
     pb_node_get_status_reply_set_wait_share(reply, module->wait);
     pb_node_get_status_reply_set_idle(reply, 0);
     reply->n_loadavg = 3;
