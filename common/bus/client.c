@@ -6,7 +6,6 @@
 #include "bus/internal.h"
 #include "bus/packed.h"
 #include "pure/newer.h"
-#include "pure/preview.h"
 #include "pure/reason.h"
 
 /* --- finishing --- */
@@ -172,14 +171,9 @@ static void fill_errors(struct atl_reply *reply, const struct atl_rpc *rpc, cons
         (void)atl_fail_as(&reply->error, reply->code, header->field, header->message, header->coding);
     else
         (void)atl_fail(&reply->error, reply->code, header->field, "%s", atl_code_to_text(reply->code));
-    reply->error.reason = header->has_reason ? atl_reason_from_number(header->reason)
-                                             : atl_reason_from_text(reply->code, reply->error.text);
+    reply->error.reason = atl_reason_from_number(header->reason);
     if (atl_newer_name(rpc->input, reply->error.field, newer))
         (void)atl_copy(reply->error.field, sizeof reply->error.field, newer);
-    if (reply->code == ATL_E_UNIMPLEMENTED && header->not_executed && header->field == NULL &&
-        atl_rpc_is_preview(rpc))
-        (void)atl_fail(&reply->error, reply->code, "preview",
-                       "the node runs an older version that has no preview of this; nothing was changed");
     if (header->n_errors == 0)
         return;
     struct atl_errors *errors = atl_arena_new(reply->arena, struct atl_errors);
@@ -208,24 +202,6 @@ static bool retry_after_unavailable(struct atl_call *call, const atl_bus_header 
     return try_next_instance(call, not_executed) || (not_executed && atl_bus_call_retry(call, true));
 }
 
-/* An older node refuses even a needless field that it lacks. Each repetition has one less, so they end. */
-static bool retry_without_needless(struct atl_call *call, const char *path, struct atl_arena *arena)
-{
-    const struct atl_message *table = call->rpc->input;
-    ProtobufCMessage *input =
-        atl_unpack(table, zmq_msg_data(&call->payload), zmq_msg_size(&call->payload), arena);
-    if (input == NULL || !atl_newer_drop_needless(table, input, path))
-        return false;
-    (void)zmq_msg_close(&call->payload);
-    atl_bus_message_pack(input, &call->payload);
-
-    const unsigned int retries = call->retries; /* this one does not count */
-    call->retries = 0;
-    const bool is_queued = atl_bus_call_retry(call, true);
-    call->retries = retries;
-    return is_queued;
-}
-
 void atl_bus_call_answered(struct atl_call *call, const atl_bus_header *header, zmq_msg_t *payload,
                            struct atl_arena *arena)
 {
@@ -236,9 +212,6 @@ void atl_bus_call_answered(struct atl_call *call, const atl_bus_header *header, 
                               .packed = zmq_msg_data(payload),
                               .packed_size = zmq_msg_size(payload)};
     if (reply.code == ATL_E_UNAVAILABLE && retry_after_unavailable(call, header, not_executed))
-        return;
-    if (reply.code == ATL_E_UNIMPLEMENTED && not_executed && header->field != NULL &&
-        retry_without_needless(call, header->field, arena))
         return;
     reply.sent = !not_executed || call->retries > 0;
     reply.warnings = header->warnings;

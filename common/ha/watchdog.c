@@ -1,7 +1,6 @@
 /* The client of the watchdog multiplexer. */
 #include "ha/watchdog.h"
 
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -82,8 +81,7 @@ static void on_readable(void *user, unsigned int events)
     struct atl_watchdog_answer answer = {0};
     (void)events;
     ssize_t size = recv(watchdog->fd, &answer, sizeof answer, MSG_DONTWAIT);
-    if (size >= (ssize_t)offsetof(struct atl_watchdog_answer, reset_ms) &&
-        answer.magic == ATL_WATCHDOG_MAGIC) {
+    if (size >= (ssize_t)sizeof answer && answer.magic == ATL_WATCHDOG_MAGIC) {
         answer.text[sizeof answer.text - 1] = '\0';
         answer.name[sizeof answer.name - 1] = '\0';
         handle_reply(watchdog, &answer);

@@ -36,8 +36,7 @@ struct atl_watchdog_answer {
     uint32_t code;                /* enum atl_code; ATL_E_DEADLINE: too late, nothing was done */
     uint32_t timeout_ms;          /* the device's current timeout; 0: not armed */
     char text[ATL_WATCHDOG_TEXT]; /* the error message */
-    /* The answer of version 0.2 ends here. The client meets that version during an upgrade. */
-    uint32_t reset_ms; /* the longest time from a feed to the reset; 0: not known yet */
+    uint32_t reset_ms;            /* the longest time from a feed to the reset; 0: not known yet */
     uint32_t is_stuck; /* the device did not stop; it is fed without requests, and fences nothing */
     char name[ATL_WATCHDOG_NAME]; /* the device's identity; empty: not known yet */
 };

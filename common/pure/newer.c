@@ -105,24 +105,3 @@ bool atl_newer_name(const struct atl_message *table, const char *path, char ret_
     memcpy(ret_name, name, strlen(name) + 1);
     return true;
 }
-
-bool atl_newer_drop_needless(const struct atl_message *table, ProtobufCMessage *message, const char *path)
-{
-    char *rest = NULL;
-    if (path[0] != '#' && path[0] != '.')
-        return false;
-    const unsigned long number = strtoul(path + 1, &rest, 10);
-    const struct atl_field *field = field_of(table, number);
-    if (*rest == '\0' && field != NULL && strcmp(field->name, "for-good") == 0)
-        return atl_message_clear(table, message, field->name);
-    if (*rest == '\0') {
-        char **order = number == table->key_order ? atl_codec_key_order(table, message) : NULL;
-        return order != NULL && ATL_STEAL(*order) != NULL;
-    }
-
-    bool has_dropped = false;
-    for (size_t i = 0; field != NULL && field->sub != NULL && i < atl_codec_count(message, field); i++)
-        has_dropped =
-            atl_newer_drop_needless(field->sub, atl_codec_sub(message, field, i), rest) || has_dropped;
-    return has_dropped;
-}

@@ -22,10 +22,4 @@ bool atl_newer_find(const ProtobufCMessage *message, char ret_path[ATL_NEWER_MAX
  */
 bool atl_newer_name(const struct atl_message *table, const char *path, char ret_name[ATL_NEWER_MAX]);
 
-/*
- * If the path leads to a field key_order or for-good, clears that field and returns true. The order of keys
- * has no meaning, and an older node has no bin, so the request can be sent again without it.
- */
-bool atl_newer_drop_needless(const struct atl_message *table, ProtobufCMessage *message, const char *path);
-
 #endif

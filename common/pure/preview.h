@@ -1,6 +1,6 @@
 /*
  * The parameter `preview`, and its answer (decision 0056). No request has such a field. A client of the bus
- * calls another method instead, which an older node does not know.
+ * calls another method instead.
  */
 #ifndef ATL_PURE_PREVIEW_H
 #define ATL_PURE_PREVIEW_H

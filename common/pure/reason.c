@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-/* The first match counts. Older nodes send these texts, so a row stays even if its message changes. */
+/* The first match counts. REST answers, Proxmox VE and the stored results of tasks have only these texts. */
 static const struct {
     const char *fragment;
     enum atl_reason reason;

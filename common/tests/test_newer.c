@@ -1,10 +1,7 @@
 /* Parameters unknown to an older version: it finds their numbers, and the newer version names them. */
 #include "atl_test.h"
 
-#include "atoll/node/v1/host.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/test/v1/test.atl.h"
-#include "pure/codec.h"
 #include "pure/newer.h"
 
 static ProtobufCMessageUnknownField newer_field = {.tag = 900};
@@ -80,46 +77,12 @@ static void the_newer_version_names_the_field(void **state)
     }
 }
 
-static void only_the_order_of_keys_can_be_dropped(void **state)
-{
-    (void)state;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_message *table = &atl_msg_node_v1_NodeConfig;
-    const struct atl_param params[] = {{"acmedomain0", "domain=a.test"}, {"acmedomain1", "plugin=p,b.test"}};
-    ProtobufCMessage *config = NULL;
-    assert_int_equal(atl_params_decode(table, params, ATL_COUNT(params), &arena, &config, NULL), ATL_OK);
-    static const char *const others[] = {"", "acme", "#", "#100", "#3.2.1", "#3.100", "#3.1.100", "#2.100"};
-    for (size_t i = 0; i < ATL_COUNT(others); i++)
-        assert_false(atl_newer_drop_needless(table, config, others[i]));
-    assert_string_equal(atl_message_text(table, config, "acmedomain0", &arena), "domain=a.test");
-    assert_true(atl_newer_drop_needless(table, config, "#3.2.100"));
-    assert_string_equal(atl_message_text(table, config, "acmedomain1", &arena), "b.test,plugin=p");
-    assert_false(atl_newer_drop_needless(table, config, "#3.2.100"));
-}
-
-static void a_node_without_a_bin_needs_no_for_good(void **state)
-{
-    (void)state;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_message *table = atl_rpc_qemu_v1_Qemu_Delete.input;
-    const struct atl_param params[] = {{"node", "n1"}, {"vmid", "100"}, {"for-good", "1"}};
-    ProtobufCMessage *request = NULL;
-    assert_int_equal(atl_params_decode(table, params, ATL_COUNT(params), &arena, &request, NULL), ATL_OK);
-    const char *path = atl_arena_format(
-        &arena, "#%" PRIu32,
-        protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "for_good")->id);
-    assert_true(atl_newer_drop_needless(table, request, path));
-    assert_false(atl_newer_drop_needless(table, request, path));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(unknown_fields_are_found_at_any_depth),
         cmocka_unit_test(messages_in_messages_end_somewhere),
         cmocka_unit_test(the_newer_version_names_the_field),
-        cmocka_unit_test(only_the_order_of_keys_can_be_dropped),
-        cmocka_unit_test(a_node_without_a_bin_needs_no_for_good),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -119,8 +119,8 @@ static void filters_pass_matching_tasks(void **state)
             fail_msg("case %zu", i);
 }
 
-/* Released nodes send these texts. */
-static void the_errors_of_older_nodes_get_reasons(void **state)
+/* REST answers and the stored results of tasks have these texts. */
+static void errors_with_only_a_text_get_reasons(void **state)
 {
     (void)state;
     static const struct {
@@ -163,7 +163,7 @@ int main(void)
         cmocka_unit_test(parts_that_do_not_fit_are_refused),
         cmocka_unit_test(filters_pass_matching_tasks),
         cmocka_unit_test(texts_without_a_code_have_phrases),
-        cmocka_unit_test(the_errors_of_older_nodes_get_reasons),
+        cmocka_unit_test(errors_with_only_a_text_get_reasons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

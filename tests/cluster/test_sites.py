@@ -83,7 +83,7 @@ class Sites(unittest.TestCase):
         wait_for("the new guest", 20, lambda: self.find(search="102", type="qemu"))
         self.assertEqual(self.view.delete("/nodes/n2/qemu/102", preview=1)["lost"][0]["vmid"], 102)
         self.assertIn('"lost"', self.testbed.atoll(1, "--site", "b", "vm", "delete", "102", "--preview").stdout)
-        with self.assertRaisesRegex(ApiError, "preview"):  # as a site of an older version does for each method
+        with self.assertRaisesRegex(ApiError, "preview"):
             self.view.post(f"{OTHER}/status/start", preview=1)
         self.testbed.atoll(1, "--site", "b", "vm", "delete", "102")
         wait_for("its removal", 20, lambda: not self.find(search="102", type="qemu"))
