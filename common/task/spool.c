@@ -169,7 +169,7 @@ void atl_spool_status_parse(char *text, struct atl_task_info *info)
     if (info->state != ATL_TASK_STOPPED)
         info->exit[0] = '\0';
     if (info->state != ATL_TASK_STOPPED ||
-        info->outcome == ATL_OUTCOME_NONE) /* older workers write no outcome */
+        info->outcome == ATL_OUTCOME_NONE) /* a status without an outcome has only its text */
         atl_spool_read_exit(info);
 }
 

@@ -121,15 +121,6 @@ class Rest:
         link.close()
         return self.get(path)
 
-    def await_status(self, link: http.client.HTTPSConnection, path: str) -> Any:
-        """Lets the node wait a second for the task's end. An older node refuses that."""
-        try:
-            return self.poll(link, path + "?wait=1")
-        except ApiError as error:
-            if error.status not in (400, 501):
-                raise
-        return self.poll(link, path)
-
     def wait(self, upid, seconds=120, progress=None):
         """Waits for a task. Raises TaskError unless it ended with OK or with warnings."""
         node = upid.split(":")[1]
@@ -139,7 +130,7 @@ class Rest:
         with contextlib.closing(self.connect()) as link:
             while True:
                 asked = time.monotonic()
-                status = self.await_status(link, path + "/status")
+                status = self.poll(link, path + "/status?wait=1")
                 if status["status"] == "stopped":
                     break
                 if time.monotonic() > end:

@@ -105,11 +105,6 @@ static void on_fetched(const struct atl_reply *reply, void *user)
     struct config_fill_round *round = changes->round;
     const Atoll__Changes__V1__FetchReply *page = (const void *)reply->output;
     round->call = NULL;
-    if (reply->code == ATL_E_UNIMPLEMENTED) { /* an older version has no record */
-        narrow_gaps(changes, NULL);
-        ask_next(changes);
-        return;
-    }
     if (reply->code != ATL_OK || round->write_failures != changes->failures ||
         !config_changes_add(changes, page->stored, page->n_stored)) {
         round->at++;
@@ -117,7 +112,7 @@ static void on_fetched(const struct atl_reply *reply, void *user)
         return;
     }
 
-    changes->blanked_at = 0; /* that node may be too old to blank entries */
+    changes->blanked_at = 0; /* that node may not have blanked these entries yet */
     if (!round->has_theirs)
         round->theirs = config_gaps_copy(
             &(const struct config_gaps){.items = page->gap, .count = page->n_gap}, (struct atl_revision){0},

@@ -279,9 +279,6 @@ static void a_gap_shrinks_to_what_all_nodes_lack(void **state)
     assert_null(config_gaps_find_open(&gaps, "n2"));
     assert_non_null(config_gaps_find_open(&gaps, "n3"));
 
-    struct config_gaps with_old_node = config_gaps_narrow(&gaps, gaps.items[0], "n3", NULL, &arena);
-    config_gaps_settle(&with_old_node, &nodes);
-    assert_int_equal(with_old_node.count, 1);
     assert_int_equal(
         config_gaps_narrow(&gaps, gaps.items[0], "n3", &(const struct config_gaps){0}, &arena).count, 0);
     gaps = config_gaps_narrow(&gaps, gaps.items[0], "n3", &quiet, &arena);

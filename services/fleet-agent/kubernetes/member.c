@@ -29,20 +29,13 @@ static enum atl_code open_node(struct fleet_job *job, struct node_job *node, str
 
 /* --- entering --- */
 
-/* cloud-init installs the guest agent before any step can run. An older host lacks the option. */
+/* Gives the first boot the proxy, because cloud-init installs the guest agent before any step can run. */
 static enum atl_code set_first_proxy(struct fleet_job *job, const char *proxy, struct atl_error *err)
 {
-    struct atl_error cause = {0};
     if (proxy == NULL)
         return ATL_OK;
-    const enum atl_code code =
-        atl_guest_configure(fleet_client(job->owner), fleet_guest_ref(&job->member.guest),
-                            (struct atl_guest_settings){.vm_new_ciproxy = proxy}, NULL, &cause);
-    if (fleet_is_silence(code))
-        return atl_fail(err, code, NULL, "%s", cause.text);
-    if (code != ATL_OK)
-        atl_task_warn(job->call->task, "the first boot does not get the proxy: %s", cause.text);
-    return ATL_OK;
+    return atl_guest_configure(fleet_client(job->owner), fleet_guest_ref(&job->member.guest),
+                               (struct atl_guest_settings){.vm_new_ciproxy = proxy}, NULL, err);
 }
 
 static enum atl_code configure_node(struct fleet_job *job, struct atl_error *err)

@@ -86,8 +86,8 @@ static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *reques
     return ATL_OK;
 }
 
-/* Drops the further fields that tasks of an earlier release send. `storage` names the job's files in the
- * worker. */
+/* Keeps only the job, because nothing checks the other fields. `storage` names the job's files in the worker.
+ */
 static Atoll__Storage__V1__WorkerRequest *keep_only_job(const Atoll__Storage__V1__WorkerRequest *request,
                                                         struct atl_arena *arena)
 {

@@ -32,7 +32,7 @@ static void names_never_become_options_or_paths(void **state)
     assert_int_equal(read_request("\"verb\":\"format\""), ATL_E_UNIMPLEMENTED);
 }
 
-/* A task of an earlier release may run for days, and sends its job as the change of a volume. */
+/* Nothing checks the names in a job's request, so the worker must not use them. */
 static void a_job_keeps_nothing_of_a_request_about_volumes(void **state)
 {
     (void)state;

@@ -136,7 +136,7 @@ struct config_gaps config_gaps_narrow(const struct config_gaps *gaps, const Atol
             compare_ends(own->from, asked->from) >= 0 && compare_ends(own->to, asked->to) <= 0;
         if (was_asked)
             pb_changes_gap_add_asked(own, arena, NULL, node);
-        if (!was_asked || theirs == NULL) {
+        if (!was_asked) {
             ATL_PUSH(arena, &result, own);
             continue;
         }

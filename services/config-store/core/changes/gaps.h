@@ -32,8 +32,8 @@ struct config_gaps config_gaps_copy(const struct config_gaps *gaps, struct atl_r
 /* Returns the first gap for which this node has not been asked, or NULL. */
 const Atoll__Changes__V1__Gap *config_gaps_find_open(const struct config_gaps *gaps, const char *node);
 /*
- * Notes that a node has given its entries for the range of `asked`. theirs are its own gaps; NULL: it has no
- * record. The result borrows from all arguments.
+ * Notes that a node has given its entries for the range of `asked`. theirs are its own gaps. The result
+ * borrows from all arguments.
  */
 struct config_gaps config_gaps_narrow(const struct config_gaps *gaps, const Atoll__Changes__V1__Gap *asked,
                                       const char *node, const struct config_gaps *theirs,

@@ -201,8 +201,7 @@ static enum atl_code run(int argc, char *const *argv, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf input = {0};
     struct job job = {0};
-    /* During an upgrade, an older config-store leaves the last argument out. */
-    if (argc < 8 || argc > 9 || !atl_int_from_text(argv[4], &job.timeout_s) ||
+    if (argc != 9 || !atl_int_from_text(argv[4], &job.timeout_s) ||
         !atl_uint_from_text(argv[5], &job.limit_bytes))
         return atl_fail(err, ATL_E_INVALID, NULL, "invalid arguments; only config-store runs this program");
     bool has_input = atl_fs_read_fd(STDIN_FILENO, INPUT_MAX_BYTES, &input) && input.length > 0;
@@ -215,8 +214,8 @@ static enum atl_code run(int argc, char *const *argv, struct atl_error *err)
     job.port = argv[3];
     job.path = argv[6];
     job.verify = strcmp(argv[7], "no-verify") != 0;
-    job.is_otlp = argc > 8 && atl_text_begins(argv[8], "otlp");
-    job.compresses = argc > 8 && strcmp(argv[8], "otlp-gzip") == 0;
+    job.is_otlp = atl_text_begins(argv[8], "otlp");
+    job.compresses = strcmp(argv[8], "otlp-gzip") == 0;
     job.token = input.data;
     job.lines = token_end + 1;
     job.size = input.length - (size_t)(job.lines - input.data);

@@ -29,7 +29,7 @@ function AdviceNote({ guest, advice }: { guest: Guest; advice: Advice }) {
     return <Note tone="info" text={t(text, { names: names.join(', ') })} cure={cure} />;
 }
 
-/** It is folded, because a slow setting may be a choice. An older node has no advice, and nothing is shown. */
+/** It is folded, because a slow setting may be a choice. Proxmox VE has no advice, and nothing is shown. */
 export function GuestAdvice({ guest, isOpen }: { guest: Guest; isOpen?: boolean }) {
     const read = () => requestGuest<Advice[]>(guest, 'GET', '/advice');
     const list = useFresh(`advice ${guest.id} ${guest.node}`, read).data?.filter(({ kind }) => kind in TEXTS);
