@@ -58,8 +58,7 @@ static bool is_unanswered(enum atl_code code)
     return code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE || code == ATL_E_CANCELLED;
 }
 
-/* Older nodes and Proxmox VE refuse `wait`, with a code that depends on the transport. That clears *may_hold.
- */
+/* Proxmox VE refuses `wait`, with a code that depends on the transport. That clears *may_hold. */
 static enum atl_code await_status(const struct atl_client *client, const char *upid, bool *may_hold,
                                   const Atoll__Task__V1__GetStatusReply **ret_status, struct atl_error *err)
 {

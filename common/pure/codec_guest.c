@@ -132,7 +132,7 @@ static void add_comment(struct guest_reader *guest, const char *plain)
     guest->has_comment = true;
 }
 
-/* An earlier version that has rewritten the file has escaped the line like any note. */
+/* If Proxmox VE has rewritten the file, it has escaped the line like any note. */
 static bool parse_display_name(struct guest_reader *guest, const char *plain)
 {
     struct atl_codec_text_reader *text = guest->text;

@@ -55,7 +55,7 @@ struct atl_program_spec {
  * wrong options. */
 int atl_program_main(const struct atl_program_spec *spec, int argc, char **argv);
 
-/* The version of Atoll, "0.1.0". */
+/* The version of Atoll, as MAJOR.MINOR.PATCH. */
 const char *atl_version(void);
 
 /* Sends a state to systemd ("READY=1", "STOPPING=1", "STATUS=..."). Does nothing without NOTIFY_SOCKET. */

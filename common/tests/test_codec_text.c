@@ -58,7 +58,7 @@ static void a_display_name_is_a_comment_that_earlier_versions_keep(void **state)
         atl_message_text(&atl_msg_qemu_v1_File, f->sections[0].message, "description", &f->arena),
         comments.notes);
 
-    /* As an earlier version rewrites it, and as a person would write it. */
+    /* As Proxmox VE rewrites it, and as a person would write it. */
     assert_string_equal(guest(f, &atl_msg_lxc_v1_File, "#atoll-display-name%3A %EC%9B%B9\n"),
                         "#atoll-display-name: 웹\n");
     assert_string_equal(guest(f, &atl_msg_lxc_v1_File, "display-name: 웹 #1\n"),

@@ -281,7 +281,7 @@ struct dump_op {
     bool first;
 };
 
-/* Older clients expect a node's state as a string, and a report's time as "timestamp". */
+/* Clients of Proxmox VE expect a node's state as a string, and a report's time as "timestamp". */
 static void dump_message(const struct dump_op *dump_op, const ProtobufCMessage *message)
 {
     struct atl_buf *json = &dump_op->show_op->json;

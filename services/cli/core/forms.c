@@ -428,7 +428,7 @@ static void print_snapshots(json_object *rows, const struct cli_table_options *o
 
 /* --- other forms --- */
 
-/* `pveversion` of the node's status is "pve-manager/9.0.0/atoll-0.1.0". */
+/* `pveversion` of the node's status is "pve-manager/9.0.0/atoll-VERSION". */
 static void print_version(json_object *status, bool is_verbose, struct atl_buf *out)
 {
     const char *whole = text_of(status, "pveversion");

@@ -82,7 +82,7 @@ static Atoll__Recovery__V1__Need *new_need(const char *kind, const char *name, s
     return need;
 }
 
-/* The subject comes first, where older nodes look for it. */
+/* Writes a permission as a form. The subject comes first, as in the stored plans. */
 static char *write_permission(const Atoll__Access__V1__AclRow *row, struct atl_arena *arena)
 {
     Atoll__Access__V1__UpdateAclRequest subject = pb_access_update_acl_request();
@@ -231,7 +231,7 @@ enum atl_code site_needs_collect(struct site_run *run, const struct site_api *ap
                                  const struct atl_map *guests, struct site_needs *ret_needs,
                                  struct atl_error *err)
 {
-    /* Each kind names only later ones, so older nodes create the objects from the last to the first. */
+    /* Each kind names only later ones, so one pass finds all objects. */
     static const enum site_kind order[] = {SITE_SECURITY_GROUP, SITE_SET,        SITE_ALIAS,
                                            SITE_POOL,           SITE_USER_GROUP, SITE_ROLE};
     struct site_reader reader = {.api = api, .arena = run->call->arena};

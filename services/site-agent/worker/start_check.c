@@ -10,7 +10,7 @@ static bool is_assumed(const struct site_device *device, const char *type)
     return device->kind != SITE_HOST_PATH || strcmp(type, "qemu") == 0;
 }
 
-/* A node of an older version answers this method, which has no path. */
+/* Asks a node of this cluster as config-store, because CheckSettings is only for administrators. */
 static enum atl_code ask_own_node(const struct site_api *api, const Atoll__Start__V1__SettingsRequest *asked,
                                   const Atoll__Start__V1__Verdict **ret_verdict, struct atl_error *err)
 {

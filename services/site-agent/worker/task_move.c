@@ -94,7 +94,7 @@ static enum atl_code propose_id(struct move *move, struct atl_error *err)
     return ATL_OK;
 }
 
-/* Asks the node that will connect. A site of an older version lacks the method, and finds out in the move. */
+/* Asks the node that will connect. Proxmox VE lacks the method, and finds out in the move. */
 static void check_address(struct move *move)
 {
     const struct end *caller = move->is_import ? &move->to : &move->from;
@@ -187,7 +187,7 @@ static void check_start(struct move *move, const struct site_guest_settings *set
         return;
     const enum atl_code code = site_guest_check_start(&arrival, site_guest_settings_to_file(settings, arena),
                                                       devices, &verdict, &error);
-    if (code != ATL_OK) {
+    if (code != ATL_OK) { /* Proxmox VE lacks the method */
         (is_running && code != ATL_E_UNIMPLEMENTED ? add_problem : add_warning)(
             move, atl_arena_format(arena, "node %s cannot check the start: %s", arrival.node, error.text));
         return;

@@ -38,7 +38,7 @@ static bool names_disabled_storage(const struct storage_remains *remains, const 
 
 static bool is_needed(const struct storage_remains *remains, const struct atl_retired *present, int64_t now)
 {
-    if (present == NULL) /* the guest was deleted by an older version, by hand or in another cluster */
+    if (present == NULL) /* the guest was deleted by hand or in another cluster */
         return !remains->has_guest &&
                (remains->has_backups || (remains->is_thorough && remains->storages.count > 0) ||
                 (remains->newest_volume != 0 && remains->newest_volume < now - FORGOTTEN_AFTER_S));

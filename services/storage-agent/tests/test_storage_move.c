@@ -168,7 +168,7 @@ static void a_folder_keeps_owners_modes_links_and_attributes(void **state)
     shell(bench, "test -z \"$(ls -A other/images/100)\"");
 }
 
-/* Nodes of earlier releases use GNU tar with these options. */
+/* The archives are compatible with GNU tar with these options. */
 static void folders_are_exchanged_with_gnu_tar(void **state)
 {
     shell(

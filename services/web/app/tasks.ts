@@ -65,7 +65,7 @@ export async function waitForExit(task: Task, site?: string): Promise<TaskEnd> {
         } catch (error) {
             const status = error instanceof ApiError ? error.status : -1;
             if (status === 400 && failedFor(error, 'NOT_FOUND')) throw error;
-            // Older nodes do not know the parameter.
+            // Proxmox VE does not know the parameter.
             if (wait && (status === 400 || status === 501)) mayWait = false;
             else if ((status !== 0 && status < 500) || ++failures > MAX_FAILED_POLLS) throw error;
         } finally {

@@ -1,5 +1,5 @@
 // The only code of the page that reads Atoll's own sentences. These come without a code: task results, log lines and
-// status texts. Older nodes send them too, so a pattern stays even if its sentence changes.
+// status texts. Proxmox VE and stored tasks have them too, so a pattern stays even if its sentence changes.
 
 const STOPPED = 'interrupted by signal';
 

@@ -61,7 +61,7 @@ function shorten(lines: string[]): string[] {
     return rest > 1 ? [...lines.slice(0, LINES_MAX), t('more', { count: rest })] : lines;
 }
 
-/** A node of an older version, or Proxmox VE, refuses the parameter. */
+/** Proxmox VE refuses the parameter. */
 function lacksPreview(error: unknown): boolean {
     return error instanceof ApiError && (error.status === 501 || 'preview' in error.fields);
 }

@@ -85,7 +85,7 @@ static const char *apply_line(Atoll__Backup__V1__VzdumpSettings *settings, const
     if (strcmp(key, "exclude-path") == 0)
         return add_patterns(settings->options, value, arena);
     struct atl_param param = {key, atl_text_unquote(value)};
-    if (strcmp(key, "maxfiles") == 0) /* of old releases */
+    if (strcmp(key, "maxfiles") == 0) /* Proxmox VE once wrote it */
         param = (struct atl_param){"prune-backups", atl_arena_format(arena, "keep-last=%s", param.value)};
     const struct atl_field *field = atl_message_field(table, param.name);
     if (field == NULL)

@@ -14,7 +14,7 @@ ATL_MUST_CHECK enum atl_code config_sync_options(const Atoll__Access__V1__Realm 
                                                  struct atl_arena *arena,
                                                  Atoll__Access__V1__SyncOptions **ret_options,
                                                  struct atl_error *err);
-/* Translates the older options full and purge into a value of remove-vanished. */
+/* Translates Proxmox VE's options full and purge into a value of remove-vanished. */
 char *config_sync_older_options(bool full, bool purge, struct atl_arena *arena);
 
 struct config_sync {

@@ -36,7 +36,7 @@ static struct atl_fw_fault read_ports(const struct sdn_fw_context *context, cons
     return no_fault;
 }
 
-/* Older files give the ICMP type as the port. */
+/* Some files of Proxmox VE give the ICMP type as the port. */
 static struct atl_fw_fault read_service(const struct sdn_fw_context *context, const char *const *rule,
                                         struct sdn_fw_line *line)
 {

@@ -84,8 +84,8 @@ void sdn_port_plan_leftovers(const struct sdn_links *links, struct atl_arena *ar
                              struct sdn_port_plan *plan);
 
 /*
- * libvirt and liblxc attach the ports of guests that an earlier release started. Returns a record for such a
- * port, so that it stays connected while it gets its other settings. Returns false if the link has no bridge.
+ * Returns a record for a port that is on a bridge and has lost its record, so that the port stays connected
+ * while it gets its other settings. Returns false if the link has no bridge.
  */
 bool sdn_port_adopt(const struct sdn_port *port, const struct sdn_links *links,
                     struct sdn_port_record *ret_record);

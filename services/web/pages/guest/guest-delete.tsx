@@ -23,7 +23,7 @@ function requestDeletion(guest: Guest, params: Params): Promise<unknown> {
     });
 }
 
-/** Older nodes and Proxmox VE lack force for a VM. A protected one keeps running, and they refuse its deletion. */
+/** Proxmox VE lacks force for a VM. A protected VM keeps running, and its deletion is refused. */
 async function deleteGuest(guest: Guest, params: Params): Promise<unknown> {
     try {
         return await requestDeletion(guest, params);
