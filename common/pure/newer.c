@@ -5,8 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/codec_fields.h"
-
 enum { DEPTH_MAX = 8 };
 
 struct walk {

@@ -284,8 +284,8 @@ class Firewall(VnetCase):
         self.assertEqual(use("IN ACCEPT -dport 22\nIN DROP -p tcp -dport 22\n", "protected"), ["silent", "refused"])
         self.assertEqual(use("IN DROP -p tcp -dprot 22\n", "error"), ["silent", "refused"])
         self.assertEqual(self.rest.get(f"{WEB}/status")["faults"], ["firewall/201.fw:5: '-dprot': unknown option"])
-        added = self.testbed.atoll(2, "firewall", "ct", "rule", "create", "201", "--type", "in", "--action", "DROP", "--enable",
-                                   "1")
+        added = self.testbed.atoll(2, "firewall", "ct", "rule", "create", "201", "--type", "in", "--action", "DROP",
+                                   "--enable", "1")
         self.assertIn("the change may not be in force", added.stderr)
         self.testbed.kill(1, "sdn-agent")
         wait_for_api("the agent", 30, lambda: self.rest.get(f"{WEB}/status"))

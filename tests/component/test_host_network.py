@@ -130,8 +130,8 @@ class A_WithoutEngine(Node):
         self.assertEqual(self.file.read_text(encoding="utf-8"), before)
 
     def test_only_private_bridges_can_be_applied(self) -> None:
-        self.env.atoll("network", "interface", "create", "vmbr1", "--type", "bridge", "--cidr", "10.1.0.1/24", "--autostart",
-                       "1")
+        self.env.atoll("network", "interface", "create", "vmbr1", "--type", "bridge", "--cidr", "10.1.0.1/24",
+                       "--autostart", "1")
         self.env.atoll("network", "apply")
         wait_for("the bridge", 10, lambda: self.link("vmbr1") and self.addresses("vmbr1") == ["10.1.0.1/24"])
         self.call("put", "network/vmbr1", type="bridge", bridge_ports="eth1")

@@ -135,7 +135,7 @@ static enum atl_code check_copy(struct site_guest_run *guest_run, struct atl_err
                                     &upid, err);
     if (code == ATL_OK)
         site_guest_run_await(guest_run, guest_run->target.api, upid);
-    return code;
+    return code == ATL_E_UNIMPLEMENTED ? ATL_OK : code; /* Proxmox VE lacks these checks */
 }
 
 enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
