@@ -295,7 +295,7 @@ def maintainer_scripts():
     functions = (here / "functions.sh").read_text(encoding="utf-8")
     scripts = {}
     for package in ("node", "witness", "associate"):
-        for name in ("postinst", "prerm", "postrm"):
+        for name in ("postinst", "prerm", "postrm", *(["preinst"] if package == "node" else [])):
             text = (here / package / name).read_text(encoding="utf-8").replace("@SERVICES@", service_units())
             scripts[f"control/{package}/{name}"] = text.replace(". ../functions.sh", functions)
     return scripts

@@ -158,7 +158,7 @@ class Installation(unittest.TestCase):
                                   if not os.path.islink(os.path.join(unpacked, path))}, {"0o755", "0o644"})
             control = os.path.join(unpacked, "DEBIAN")
             scripts = {name for name in os.listdir(control) if os.access(os.path.join(control, name), os.X_OK)}
-            self.assertEqual(scripts, {"postinst", "prerm", "postrm"})
+            self.assertEqual(scripts, {"postinst", "prerm", "postrm"} | ({"preinst"} if package == "atoll" else set()))
             for script in scripts:
                 run("sh", "-n", os.path.join(control, script))
             packed |= {line.split(maxsplit=1)[1].strip()

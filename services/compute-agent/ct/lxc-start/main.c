@@ -227,17 +227,12 @@ int main(int argc, char **argv)
     }
     if (argc == 3 && strcmp(argv[1], "--dhcp6") == 0)
         compute_ct_dhcp6_main(argv[2]);
-    if (argc >= 3 && strcmp(argv[1], "--plugged") == 0) /* the hook of an earlier release */
-        return compute_ct_ports_hook(argv[2]);
     if (argc >= 3 && strcmp(argv[1], "--stopped") == 0)
         return compute_ct_may_reboot(argv[2]) ? 0 : 1;
     if (argc == 4 && strcmp(argv[1], "--accepts") == 0)
         accepts_main(argv[2], argv[3]);
     if (argc == 3 && strcmp(argv[1], "--hotplug") == 0)
         hotplug_main(argv[2]);
-    /* A container that an earlier release started calls this at a reboot. sdn-agent sets its rate. */
-    if (argc >= 4 && strcmp(argv[1], "--rate") == 0)
-        return 0;
     if (argc != 2) {
         (void)fprintf(stderr, "usage: atoll-lxc-start SPEC_FILE\n");
         return 2;

@@ -77,14 +77,6 @@ void compute_ct_end_child(pid_t pid)
         (void)waitpid(pid, NULL, 0); /* only reaps it */
 }
 
-int compute_ct_ports_hook(const char *folder)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *program = atl_process_sibling("atoll-lxc-await", &arena);
-    (void)execl(program, program, folder, (char *)NULL);
-    return 1;
-}
-
 enum atl_code compute_ct_add_ports(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container,
                                    struct atl_error *err)
 {

@@ -74,9 +74,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartS
 void compute_ct_end_child(pid_t pid);
 /* Copies the warnings of sdn-agent into the task's log. */
 void compute_ct_ports_log(struct atl_task *task, const Atoll__Lxc__V1__StartSpec *spec);
-/* Becomes the hook atoll-lxc-await. Returns only after a failure. */
-int compute_ct_ports_hook(const char *folder);
-/* Makes liblxc run that hook before init, at the start and at each reboot. */
+/* Makes liblxc run the hook atoll-lxc-await before init, at the start and at each reboot. */
 ATL_MUST_CHECK enum atl_code compute_ct_add_ports(const Atoll__Lxc__V1__StartSpec *spec,
                                                   struct lxc_container *container, struct atl_error *err);
 /* Returns true and sets the error if atoll-lxc-plug has failed the start. */
