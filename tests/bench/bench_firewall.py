@@ -51,7 +51,7 @@ def add_guests(testbed: Testbed) -> None:
     """The agent adopts veth pairs that have the names of the guests' ports, so no container has to run."""
     for first in range(0, len(GUESTS), 25):
         testbed.atoll(1, "store", "transact", *(f"--operation=kind=put,path={path},content={text.encode().hex()}"
-                                           for vmid in GUESTS[first:first + 25] for path, text in files_of(vmid).items()))
+                                                for vmid in GUESTS[first:first + 25] for path, text in files_of(vmid).items()))
     shell(testbed, "ip -batch -", "".join(
         f"link add veth{vmid}i0 master vmbr0 up type veth peer name peer{vmid} address {mac_of(vmid)}\n" for vmid in GUESTS))
     shell(testbed, "mkdir -p /run/netns; mount -t tmpfs tmpfs /run/netns")

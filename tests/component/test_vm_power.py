@@ -186,7 +186,7 @@ class ManyGuests(Power):
     def test_other_commits_do_not_collect_the_guests(self) -> None:
         for first in range(10000, 10000 + self.GUESTS, 100):
             self.atoll("store", "transact", *(f"--operation=kind=put,path=nodes/{NODE}/qemu-server/{vmid}.conf,content=0a"
-                                         for vmid in range(first, first + 100)))
+                                              for vmid in range(first, first + 100)))
         wait_for("all guests", 60, lambda: len(self.node.api("get", f"/nodes/{NODE}/qemu")) == self.GUESTS, 0.5)
         own, other = self.cost_ns(f"nodes/{NODE}/qemu-server/10000.conf"), self.cost_ns("datacenter.cfg")
         print(f"a commit costs {own / 1e6:.2f} ms for a guest of this node, {other / 1e6:.2f} ms for another file")
