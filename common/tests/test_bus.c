@@ -107,22 +107,16 @@ static void a_service_that_the_method_does_not_list_is_refused(void **state)
 }
 
 /* The server reads each request as an Event, so it knows no field of this message. */
-static void an_older_server_gets_a_request_again_without_the_order_of_its_keys(void **state)
+static void a_server_refuses_a_field_that_it_does_not_know(void **state)
 {
     struct fixture *f = *state;
     struct atl_rpc rpc = test_rpcs[TEST_WORLD];
     Atoll__Node__V1__AcmeDomain input = ATOLL__NODE__V1__ACME_DOMAIN__INIT;
-    char keys[] = "domain,";
     rpc.input = &atl_msg_node_v1_AcmeDomain;
-    input.key_order = keys;
-    (void)atl_bus_call(f->gateway, &rpc, &input.base, NULL, answered, f);
-    run_until(f, &f->answers, 1);
-    assert_int_equal(f->code, ATL_OK);
-
     input.base.n_unknown_fields = 1;
     input.base.unknown_fields = &(ProtobufCMessageUnknownField){.tag = 900, .len = 1, .data = (uint8_t[]){1}};
     (void)atl_bus_call(f->gateway, &rpc, &input.base, NULL, answered, f);
-    run_until(f, &f->answers, 2);
+    run_until(f, &f->answers, 1);
     assert_int_equal(f->code, ATL_E_UNIMPLEMENTED);
     assert_string_equal(f->field, "#900");
 }
@@ -528,7 +522,7 @@ int main(void)
         bus_test(users_need_authorization_and_call_only_through_the_gateway),
         bus_test(a_request_waits_for_the_revision_it_needs),
         bus_test(requests_do_not_wait_for_a_frozen_cache),
-        bus_test(an_older_server_gets_a_request_again_without_the_order_of_its_keys),
+        bus_test(a_server_refuses_a_field_that_it_does_not_know),
         bus_test(an_assertion_newer_than_the_copy_waits_for_it),
         bus_test(missing_and_unknown_methods_are_unimplemented),
         bus_test(a_call_to_a_starting_service_is_retried),

@@ -498,14 +498,16 @@ static void pending_changes_are_listed(void **state)
 static void commands_for_a_whole_node_require_its_name(void **state)
 {
     struct fixture *f = *state;
-    static const char *const verbs[] = {"drain", "stopall", "suspendall", "startall"};
+    static const char *const verbs[] = {"shutdown", "suspend", "start"};
     for (size_t i = 0; i < ATL_COUNT(verbs); i++) {
-        assert_int_equal(PARSE(f, "node", verbs[i]), ATL_E_INVALID);
+        assert_int_equal(PARSE(f, "node", "bulk", verbs[i]), ATL_E_INVALID);
         assert_string_equal(f->err.field, "node");
-        assert_atl_ok(PARSE(f, "node", verbs[i], "n2"), &f->err);
+        assert_atl_ok(PARSE(f, "node", "bulk", verbs[i], "n2"), &f->err);
         assert_string_equal(param(f, "node"), "n2");
-        assert_atl_ok(PARSE(f, "node", verbs[i], "--node", "n2"), &f->err);
+        assert_atl_ok(PARSE(f, "node", "bulk", verbs[i], "--node", "n2"), &f->err);
     }
+    assert_int_equal(PARSE(f, "node", "drain"), ATL_E_INVALID);
+    assert_string_equal(f->err.field, "node");
     assert_atl_ok(PARSE(f, "node", "status"), &f->err);
     assert_atl_ok(PARSE(f, "node", "list"), &f->err);
     assert_string_equal(f->args.command->rpc->name, "atoll.cluster.v1.Cluster.ListNodes");
