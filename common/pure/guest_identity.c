@@ -112,8 +112,6 @@ const char *atl_guest_identity_choose(const struct atl_guest_identity_change *ch
     const char *claim = read_claim(change->text, change->vmid, arena);
     if (change->present != NULL && (change->is_by_editor || claim == NULL))
         return change->present;
-    if (change->present == NULL && change->has_older_node)
-        return NULL;
     if (atl_guest_identity_compare(claim, change->present) == ATL_GUEST_SAME)
         return claim;
     if (!atl_guest_identity_is_valid(claim) || change->is_taken(claim, change->user))

@@ -16,7 +16,6 @@ enum {
     ATL_GUEST_IDENTITY_BYTES = 16,
     ATL_GUEST_IDENTITY_SIZE = 2 * ATL_GUEST_IDENTITY_BYTES + 1, /* as text, with the NUL */
     ATL_GUEST_IDENTITY_LINE_MAX = 80,
-    ATL_GUEST_IDENTITY_PROTOCOL_MINOR = 2 /* a node with a lower one shows the line as a note */
 };
 
 #define ATL_GUEST_IDENTITY_NEW "new" /* as a claim, it asks for a new identity */
@@ -40,13 +39,12 @@ char *atl_guest_identity_carry(const char *text, const void *bytes, size_t size,
 struct atl_guest_identity_change {
     const char *text;
     uint32_t vmid;
-    const char *present; /* NULL: the guest is new, or has no identity yet */
-    bool is_by_editor;   /* a person has written the text */
-    bool has_older_node;
+    const char *present;                                /* NULL: the guest is new, or has no identity yet */
+    bool is_by_editor;                                  /* a person has written the text */
     bool (*is_taken)(const char *identity, void *user); /* another guest has it */
     void *user;
 };
-/* Returns the identity after the write, ATL_GUEST_IDENTITY_NEW, or NULL for none. */
+/* Returns the identity after the write, or ATL_GUEST_IDENTITY_NEW. */
 const char *atl_guest_identity_choose(const struct atl_guest_identity_change *change,
                                       struct atl_arena *arena);
 

@@ -188,6 +188,15 @@ enum atl_code atl_peer_get(struct atl_peer *peer, const char *path, struct json_
     return call_for_data(peer, "GET", path, ret_data, err);
 }
 
+bool atl_peer_refused(const struct atl_peer *peer, const char *param)
+{
+    const char *body = peer->client != NULL ? atl_http_client_reply(peer->client)->body.data : NULL;
+    struct json_object *answer = json_tokener_parse(body ?: "");
+    const bool is_refused = json_object_object_get_ex(json_object_object_get(answer, "errors"), param, NULL);
+    json_object_put(answer);
+    return is_refused;
+}
+
 const char *atl_peer_seen_fingerprint(const struct atl_peer *peer)
 {
     return peer->client != NULL ? atl_http_client_fingerprint(peer->client) : "";

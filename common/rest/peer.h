@@ -49,6 +49,8 @@ ATL_MUST_CHECK enum atl_code atl_peer_call(struct atl_peer *peer, const char *me
 ATL_MUST_CHECK enum atl_code atl_peer_call_method(struct atl_peer *peer, const struct atl_rpc *rpc,
                                                   const ProtobufCMessage *input, struct atl_arena *arena,
                                                   const ProtobufCMessage **ret_output, struct atl_error *err);
+/* Returns whether the last answer names this parameter as wrong or unknown. */
+bool atl_peer_refused(const struct atl_peer *peer, const char *param);
 /* Returns the fingerprint that the peer has last shown, or "". */
 const char *atl_peer_seen_fingerprint(const struct atl_peer *peer);
 /* Returns the local IP address of the last request; borrowed until the next request. */

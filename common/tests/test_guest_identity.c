@@ -57,22 +57,21 @@ static void each_write_has_its_identity(ATL_UNUSED void **state)
 {
     static const struct {
         const char *text, *present;
-        bool is_by_editor, has_older_node;
+        bool is_by_editor;
         const char *wanted;
-    } rows[] = {{"cores: 2\n", NULL, false, false, NEW},    {"cores: 2\n", NULL, false, true, NULL},
-                {"cores: 2\n", OWN, false, true, OWN},      {LINE(100, FREE), NULL, true, false, FREE},
-                {LINE(101, FREE), NULL, true, false, NEW},  {LINE(100, TAKEN), NULL, true, false, NEW},
-                {LINE(100, FREE), NULL, false, true, NULL}, {LINE(100, FREE), OWN, true, false, OWN},
-                {LINE(100, NEW), OWN, true, false, OWN},    {LINE(100, FREE), OWN, false, false, FREE},
-                {LINE(100, TAKEN), OWN, false, false, NEW}, {LINE(100, NEW), OWN, false, false, NEW},
-                {LINE(101, FREE), OWN, false, false, OWN},  {LINE(100, TAKEN), TAKEN, false, false, TAKEN}};
+    } rows[] = {{"cores: 2\n", NULL, false, NEW},       {"cores: 2\n", OWN, false, OWN},
+                {LINE(100, FREE), NULL, true, FREE},    {LINE(101, FREE), NULL, true, NEW},
+                {LINE(100, TAKEN), NULL, true, NEW},    {LINE(100, FREE), NULL, false, FREE},
+                {LINE(100, FREE), OWN, true, OWN},      {LINE(100, NEW), OWN, true, OWN},
+                {LINE(100, FREE), OWN, false, FREE},    {LINE(100, TAKEN), OWN, false, NEW},
+                {LINE(100, NEW), OWN, false, NEW},      {LINE(101, FREE), OWN, false, OWN},
+                {LINE(100, TAKEN), TAKEN, false, TAKEN}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         const struct atl_guest_identity_change change = {.text = rows[i].text,
                                                          .vmid = 100,
                                                          .present = rows[i].present,
                                                          .is_by_editor = rows[i].is_by_editor,
-                                                         .has_older_node = rows[i].has_older_node,
                                                          .is_taken = is_taken};
         if (!atl_text_is(atl_guest_identity_choose(&change, &arena), rows[i].wanted))
             fail_msg("row %zu", i);

@@ -30,6 +30,7 @@ foreach(subject tree identity view events changes metrics cluster mount import w
   add_subdirectory(core/${subject})
   add_subdirectory(${subject})
 endforeach()
+add_subdirectory(core/migrations)
 add_subdirectory(sites)
 add_subdirectory(methods)
 add_subdirectory(tests)

@@ -10,6 +10,7 @@
 #include "changes/changes.h"
 #include "cluster/cluster.h"
 #include "cluster/crash.h"
+#include "cluster/format.h"
 #include "events/events.h"
 #include "identity/audit.h"
 #include "identity/identity.h"
@@ -78,6 +79,7 @@ static enum atl_code open_store(struct config_service *config, struct config_bac
                                                .shared = chosen.shared,
                                                .shared_options = chosen.options};
     ATL_TRY(config_store_open(&store, &config->store, err));
+    ATL_TRY(config_format_start(config, start, err));
     return config_cluster_finish(config, start, err);
 }
 

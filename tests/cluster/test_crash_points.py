@@ -29,12 +29,13 @@ POINTS = [
     "rotate-resealed", "rotate-dropped", "witness-learner", "witness-recorded", "witness-promoted", "witness-removed",
     "witness-forgotten", "enter-asks", "enter-answered", "enter-files", "enter-complete", "take-emptied", "take-copied",
     "take-decided", "take-done", "renew-ca", "renew-certificate", "quit-decided"]
+UPGRADE_POINTS = ["migration-step"]  # they need a tree of an earlier format; see tests/formats
 ON_WITNESS = ("enter", "take", "renew", "quit")
 
 
 def all_points():
     """Returns the points in the order of a cluster's life. A point in the sources that is missing here fails the test."""
-    assert sorted(POINTS) == find_points("services/config-store/cluster")
+    assert sorted([*POINTS, *UPGRADE_POINTS]) == find_points("services/config-store/cluster")
     return POINTS
 
 

@@ -1,5 +1,6 @@
 # Cluster membership.
-target_sources(config_store_shell PRIVATE address.c cluster.c crash.c daemons.c local_etcd.c node_files.c report.c rpc_config.c
+target_sources(config_store_shell PRIVATE address.c cluster.c crash.c daemons.c format.c
+  local_etcd.c node_files.c report.c rpc_config.c
   rpc_directory.c rpc_expected.c rpc_leave.c rpc_remove.c rpc_stranded.c start.c task.c task_backup.c tree_file.c
   voter.c)
 add_subdirectory(join)

@@ -13,11 +13,14 @@
 #include "atoll/store/v1/directory.msg.h"
 #include "bus/directory.h"
 #include "cluster/daemons.h"
+#include "cluster/format.h"
 #include "cluster/internal.h"
 #include "cluster/local_etcd.h"
 #include "cluster/task.h"
+#include "core/tree/ops.h"
 #include "identity/rpc_realms.h"
 #include "io/log.h"
+#include "pure/stored_format.h"
 #include "view/view.h"
 #include "workers.atl.h"
 
@@ -49,12 +52,7 @@ struct config_op config_cluster_conf_op(const struct config_corosync *conf, stru
 
 struct config_compare config_cluster_unchanged(const struct config_cluster *cluster, const char *path)
 {
-    const struct config_tree *tree = config_store_ahead(cluster->config->store);
-    const struct config_file *file = config_tree_get(tree, path);
-    if (file == NULL)
-        return (struct config_compare){.kind = CONFIG_ABSENT, .path = path};
-    return (struct config_compare){
-        .kind = CONFIG_AT_REVISION, .path = path, .epoch = tree->epoch, .number = file->number};
+    return config_tree_unchanged(config_store_ahead(cluster->config->store), path);
 }
 
 static void on_reloaded(const struct atl_process_end *end, void *user)
@@ -154,8 +152,21 @@ static void update_local_conf(struct config_cluster *cluster, const struct confi
     config_cluster_reload(cluster);
 }
 
+/* A node that starts from its disk copy learns only later that the cluster has moved on to a newer format. */
+static void stop_on_newer_format(const struct config_cluster *cluster, const struct config_file *file)
+{
+    const uint32_t format = atl_stored_format_read(file->bytes, file->size);
+    if (format <= ATL_STORED_FORMAT)
+        return;
+    atl_log(ATL_ERROR, "format-unknown",
+            "the cluster has the stored format %" PRIu32 "; install its release of Atoll", format);
+    atl_loop_stop(cluster->config->loop);
+}
+
 static void on_change(const char *path, const struct config_file *file, void *user)
 {
+    if (strcmp(path, ATL_STORED_FORMAT_FILE) == 0 && file != NULL)
+        stop_on_newer_format(user, file);
     if (strcmp(path, CONFIG_COROSYNC_CONF) == 0 && file != NULL)
         update_local_conf(user, file);
 }
@@ -275,6 +286,7 @@ static void on_tick(void *user)
         config_joining_tick(cluster);
     config_voter_tick(cluster->voter);
     config_witness_tick(cluster);
+    config_format_tick(cluster->format);
 }
 
 static bool is_connected(void *members)
@@ -293,6 +305,7 @@ static void open_member(struct config_cluster *cluster)
         update_local_conf(cluster, file);
     cluster->rotate = config_rotate_new(cluster);
     cluster->voter = config_voter_new(cluster);
+    cluster->format = config_format_new(cluster);
     config_store_on_commit(config->store, on_change, NULL, cluster);
     cluster->tick = atl_loop_timer(config->loop, 0, TICK, on_tick, cluster);
     /* Avoid reporting the membership and the quorum as unknown right after the start. */
@@ -395,6 +408,7 @@ void config_cluster_close(struct config_cluster **pointer)
         atl_etcd_cancel(cluster->witness_call);
     config_rotate_free(&cluster->rotate);
     config_voter_free(&cluster->voter);
+    config_format_free(&cluster->format);
     atl_process_free(cluster->reload);
     atl_process_free(cluster->expected);
     if (cluster->members != NULL)

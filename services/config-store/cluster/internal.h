@@ -36,6 +36,7 @@ struct config_secrets_call {
 struct config_rotate; /* cluster/secrets/rotate.c */
 struct config_voter;  /* voter.c */
 struct config_report; /* report.c */
+struct config_format; /* format.c */
 
 struct config_cluster {
     struct config_service *config;
@@ -53,6 +54,7 @@ struct config_cluster {
     bool reload_again;
     struct config_rotate *rotate;
     struct config_voter *voter;
+    struct config_format *format;
     enum config_daemon_action qdevice;  /* last action; CONFIG_DAEMON_DOWN: none yet */
     struct atl_etcd_call *witness_call; /* removes the witness from etcd */
     bool is_storing_removal;            /* the transaction after witness_call is pending */

@@ -5,9 +5,12 @@
 
 #include "atoll/cluster/v1/config.msg.h"
 #include "atoll/cluster/v1/work.msg.h"
+#include "atoll/ha/v1/state.atl.h"
 #include "bus/handlers.h"
 #include "cluster/internal.h"
 #include "core/cluster/backup.h"
+#include "ha/paths.h"
+#include "pure/codec.h"
 #include "task/request.h"
 #include "view/view.h"
 
@@ -62,12 +65,25 @@ static void begin_task(struct config_service *config, struct atl_request *reques
                    (struct atl_task_start){.type = type, .id = id, .spec = &spec->base});
 }
 
-/* Errors: ATL_E_STATE the node is already in a cluster. */
+/* Errors: ATL_E_STATE the node is already in a cluster, or its watchdog would reset it while the tree moves.
+ */
 static enum atl_code require_standalone(const struct config_service *config, struct atl_error *err)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (config->cluster->members != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "this node is already in cluster '%s'",
                         config->cluster->conf.cluster);
+    const struct config_file *file =
+        config_tree_get(config_store_ahead(config->store),
+                        atl_arena_format(&arena, ATL_HA_HEARTBEAT "%s", config->program->node));
+    const Atoll__Ha__V1__Heartbeat *heartbeat =
+        file != NULL ? (const void *)atl_unpack(&atl_msg_ha_v1_Heartbeat, file->bytes, file->size, &arena)
+                     : NULL;
+    if (heartbeat != NULL && heartbeat->armed)
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            "the armed watchdog would reset this node while its configuration moves; run 'atoll ha "
+            "disarm freeze' first, and 'atoll ha arm' afterwards");
     return ATL_OK;
 }
 
@@ -190,7 +206,7 @@ static enum atl_code handle_join_token(struct config_service *config, struct atl
 
 /* Starts a backup or restore task. */
 static void begin_file_task(struct config_service *config, struct atl_request *request, const char *type,
-                            const char *file)
+                            const char *file, bool revives_accounts)
 {
     static const char *const no_links[CONFIG_LINKS_MAX] = {NULL};
     if (!config_backup_name_valid(file)) {
@@ -199,19 +215,20 @@ static void begin_file_task(struct config_service *config, struct atl_request *r
     }
     Atoll__Cluster__V1__ClusterWork *spec = new_spec(config, no_links, atl_request_arena(request));
     spec->file = atl_arena_strdup(atl_request_arena(request), file);
+    pb_cluster_cluster_work_set_revive_accounts(spec, revives_accounts);
     begin_task(config, request, type, spec);
 }
 
 static void handle_backup(struct config_service *config, struct atl_request *request,
                           const Atoll__Cluster__V1__BackupTreeRequest *in)
 {
-    begin_file_task(config, request, "clusterbackup", in->file);
+    begin_file_task(config, request, "clusterbackup", in->file, false);
 }
 
 static void handle_restore(struct config_service *config, struct atl_request *request,
                            const Atoll__Cluster__V1__RestoreTreeRequest *in)
 {
-    begin_file_task(config, request, "clusterrestore", in->file);
+    begin_file_task(config, request, "clusterrestore", in->file, in->revive_accounts);
 }
 
 /* --- reading --- */

@@ -3,6 +3,7 @@
 
 #include "atoll/cluster/v1/work.msg.h"
 #include "cluster/internal.h"
+#include "cluster/tree_file.h"
 #include "io/log.h"
 
 #define CALL_DEADLINE (10 * ATL_SECOND)
@@ -74,6 +75,29 @@ static const char *find_online_peer(const struct config_cluster *cluster)
     return NULL;
 }
 
+/* Saves the tree first, because this node may hold the last copy of the guests' settings and the backup keys.
+ */
+static enum atl_code leave_by_force(struct config_cluster *cluster, struct atl_request *request,
+                                    struct atl_error *err)
+{
+    struct atl_error why = {0};
+    const char *name =
+        config_tree_file_name("before-leave", &cluster->node_files, atl_request_arena(request));
+    const enum atl_code code =
+        config_tree_file_back_up(&cluster->node_files, name, config_store_tree(cluster->config->store), &why);
+    if (code != ATL_OK)
+        return atl_fail(err, code, NULL,
+                        "this node stays in its cluster, because it cannot save the configuration: %s",
+                        why.text);
+    atl_request_warn(request,
+                     "the configuration of this node is empty now, and its guests keep running; to get the "
+                     "cluster's configuration back, run 'atoll cluster restore --file %s'",
+                     name);
+    cluster->leave_request = request;
+    config_cluster_leave(cluster, "an administrator took this node out of cluster");
+    return ATL_OK;
+}
+
 enum atl_code config_handle_leave(struct config_service *config, struct atl_request *request,
                                   const Atoll__Cluster__V1__LeaveClusterRequest *params,
                                   struct atl_error *err)
@@ -83,13 +107,8 @@ enum atl_code config_handle_leave(struct config_service *config, struct atl_requ
         return atl_fail(err, ATL_E_STATE, NULL, "this node is not in a cluster");
     if (cluster->leave_request != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "this node is already leaving");
-    if (params->has_force && params->force) {
-        atl_request_warn(request, "the configuration of this node is empty now; its guests keep their disks "
-                                  "and keep running, and 'atoll cluster restore' loads a backup");
-        cluster->leave_request = request;
-        config_cluster_leave(cluster, "an administrator took this node out of cluster");
-        return ATL_OK;
-    }
+    if (params->has_force && params->force)
+        return leave_by_force(cluster, request, err);
     const char *other = find_online_peer(cluster);
     if (other == NULL)
         return atl_fail(err, ATL_E_STATE, NULL,

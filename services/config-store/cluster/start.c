@@ -11,13 +11,17 @@
 #include "cluster/daemons.h"
 #include "cluster/local_etcd.h"
 #include "cluster/tree_file.h"
+#include "core/cluster/joining.h"
 #include "io/log.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 #include "tree/drivers/etcd_move.h"
+#include "tree/retry.h"
 
 #define MOVE_TIMEOUT       (60 * ATL_SECOND)
 #define VOTE_TIMEOUT       (20 * ATL_SECOND)
 #define CONFIGURED_TIMEOUT (30 * ATL_SECOND)
+enum { LEAVE_TRIES_MAX = 20 };
 
 void config_cluster_start_done(struct config_cluster_start *start)
 {
@@ -215,7 +219,7 @@ static bool is_node_file(const struct import_op *import_op, const struct config_
     return atl_text_begins(file->path, import_op->prefix);
 }
 
-/* Saves a cluster-wide file for the administrator; the cluster's version replaces it. */
+/* Saves a cluster-wide file for the administrator; the cluster's version replaces most of them. */
 static enum atl_code archive_file(const struct import_op *import_op, const struct config_file *file,
                                   struct atl_error *err)
 {
@@ -246,48 +250,24 @@ static enum atl_code commit_and_wait(struct config_service *config, const struct
                : atl_fail_as(err, result.code, NULL, result.error.text, result.error.coding);
 }
 
-static bool is_imported(const struct config_service *config, const struct config_file *file)
+/* Plans the import on the present tree of the cluster, and stores it. */
+static enum atl_code import_files(const struct import_op *import_op, struct atl_error *err)
 {
-    const struct config_file *existing = config_tree_get(config_store_tree(config->store), file->path);
-    return existing != NULL && existing->size == file->size &&
-           memcmp(existing->bytes, file->bytes, file->size) == 0;
-}
-
-/* Uses as few transactions as possible, and skips the files that an earlier start has imported. */
-static enum atl_code import_node_files(const struct import_op *import_op, struct atl_error *err)
-{
-    struct config_op ops[CONFIG_TXN_OPS_MAX];
-    struct config_txn txn = {.ops = ops};
-    size_t bytes = 0;
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; i <= import_op->old.count && code == ATL_OK; i++) {
-        const struct config_file *file = i < import_op->old.count ? import_op->old.files[i] : NULL;
-        bool full =
-            file == NULL || txn.op_count == CONFIG_TXN_OPS_MAX || bytes + file->size > CONFIG_TXN_BYTES_MAX;
-        if (full && txn.op_count > 0) {
-            code = commit_and_wait(import_op->config, &txn, err);
-            txn.op_count = 0;
-            bytes = 0;
-        }
-        if (file == NULL || !is_node_file(import_op, file) || is_imported(import_op->config, file))
-            continue;
-        ops[txn.op_count++] = (struct config_op){
-            .kind = CONFIG_PUT, .path = file->path, .bytes = file->bytes, .size = file->size};
-        bytes += file->size;
-    }
-    return code;
-}
-
-/* Guest ids must be unique in the whole tree. */
-static enum atl_code check_guests(const struct import_op *import_op, struct atl_error *err)
-{
-    const struct config_tree *tree = config_store_tree(import_op->config->store);
-    for (size_t i = 0; i < import_op->old.guest_count; i++) {
-        const struct config_guest *guest = &import_op->old.guests[i];
-        const struct config_file *existing = config_tree_guest(tree, guest->vmid);
-        if (existing != NULL && strcmp(existing->path, guest->file->path) != 0)
-            return atl_fail(err, ATL_E_EXISTS, "vmid", "guest %u is already in the cluster: '%s'",
-                            guest->vmid, existing->path);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct config_service *config = import_op->config;
+    struct config_ops ops = {.arena = &arena};
+    const struct config_tree *tree = config_store_tree(config->store);
+    ATL_TRY(config_joining_plan(&import_op->old, tree, config->program->node, &ops, err));
+    /* A later transaction must not overwrite what another node has changed since the plan. */
+    struct config_compare *compares = atl_arena_array(&arena, struct config_compare, ops.count + 1);
+    for (size_t i = 0; i < ops.count; i++)
+        compares[i] = config_tree_unchanged(tree, ops.items[i].path);
+    for (size_t at = 0; at < ops.count;) {
+        struct config_txn txn = config_ops_txn(&ops, at);
+        txn.compares = &compares[at];
+        txn.compare_count = txn.op_count;
+        ATL_TRY(commit_and_wait(config, &txn, err));
+        at += txn.op_count;
     }
     return ATL_OK;
 }
@@ -316,14 +296,16 @@ static enum atl_code import_standalone_tree(struct import_op *import_op, struct 
 {
     ATL_TRY(wait_until_configured(import_op->config, err));
     ATL_TRY(read_standalone_tree(import_op, err));
-    ATL_TRY(check_guests(import_op, err));
     ATL_TRY(config_node_files_empty(import_op->node_files, import_op->folder, err));
     for (size_t i = 0; i < import_op->old.count; i++) {
         const struct config_file *file = import_op->old.files[i];
         if (!is_node_file(import_op, file) && !atl_text_begins(file->path, ".state/"))
             ATL_TRY(archive_file(import_op, file, err));
     }
-    return import_node_files(import_op, err);
+    enum atl_code code = ATL_E_CONFLICT;
+    for (int tries = 0; tries < CONFIG_TRIES_MAX && code == ATL_E_CONFLICT; tries++)
+        code = import_files(import_op, err);
+    return code;
 }
 
 /* --- undoing a failed join --- */
@@ -331,6 +313,7 @@ static enum atl_code import_standalone_tree(struct import_op *import_op, struct 
 struct leave_op {
     struct atl_grpc *channel;
     bool done;
+    bool is_too_early; /* etcd changes no members for some seconds after one has connected */
     uint64_t member;
 };
 
@@ -338,6 +321,8 @@ static void on_leave_answer(const struct atl_etcd_answer *answer, void *user)
 {
     struct leave_op *leave_op = user;
     leave_op->done = true;
+    leave_op->is_too_early =
+        answer->code != ATL_OK && atl_foreign_says(answer->error.text, ATL_ETCD_IS_UNHEALTHY);
     if (answer->code == ATL_OK && answer->message->descriptor == &etcd__status_response__descriptor)
         leave_op->member = ((const Etcd__StatusResponse *)answer->message)->header->member_id;
 }
@@ -379,8 +364,13 @@ static void remove_self(struct config_service *config, const struct config_clust
     leave_call(config, &leave_op, ATL_ETCD_STATUS, &status.base);
     Etcd__MemberRemoveRequest remove = ETCD__MEMBER_REMOVE_REQUEST__INIT;
     remove.id = leave_op.member;
-    if (leave_op.member != 0)
+    for (int tries = 0; leave_op.member != 0 && tries < LEAVE_TRIES_MAX; tries++) {
+        bool is_over = false;
         leave_call(config, &leave_op, ATL_ETCD_MEMBER_REMOVE, &remove.base);
+        if (!leave_op.is_too_early)
+            break;
+        (void)atl_loop_wait(config->loop, &is_over, ATL_SECOND);
+    }
     atl_grpc_free(&leave_op.channel);
 }
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "atoll/store/v1/store.msg.h"
@@ -13,6 +12,7 @@
 #include "cluster/task_internal.h"
 #include "cluster/tree_file.h"
 #include "core/cluster/backup.h"
+#include "io/random.h"
 #include "tree/drivers/backend_options.h"
 #include "tree/drivers/etcd_move.h"
 
@@ -71,36 +71,18 @@ static enum atl_code list_tree(struct config_cluster_task *cluster_task, struct 
 
 /* --- backup --- */
 
-static enum atl_code copy_covered_files(const struct config_tree *tree, struct config_tree *ret_covered,
-                                        struct atl_error *err)
-{
-    config_tree_init(ret_covered, tree->epoch);
-    ret_covered->number = tree->number;
-    for (size_t i = 0; i < tree->count; i++) {
-        const struct config_file *file = tree->files[i];
-        if (config_backup_covers(file->path))
-            ATL_TRY(config_tree_load(ret_covered, file->path, file->bytes, file->size, file->number, err));
-    }
-    return ATL_OK;
-}
-
 enum atl_code config_cluster_task_backup(struct config_cluster_task *cluster_task, struct atl_error *err)
 {
     struct config_tree tree = {.epoch = 0};
-    struct config_tree covered = {.epoch = 0};
-    char *folder ATL_FREE_AT_EXIT = atl_format("%s/backup", cluster_task->node_files.dir);
-    char *name ATL_FREE_AT_EXIT = atl_format("backup/%s", cluster_task->spec->file);
-    (void)mkdir(folder, 0700); /* if this fails, the write reports it */
+    const char *name = cluster_task->spec->file;
     enum atl_code code = list_tree(cluster_task, &tree, err);
     if (code == ATL_OK)
-        code = copy_covered_files(&tree, &covered, err);
-    if (code == ATL_OK)
-        code = config_tree_file_write(&cluster_task->node_files, name, &covered, err);
+        code = config_tree_file_back_up(&cluster_task->node_files, name, &tree, err);
     if (code == ATL_OK)
         atl_task_log(cluster_task->task,
-                     "%zu files in '%s/%s' (0600, not encrypted: protect it like a password)", covered.count,
+                     "saved the configuration in '%s/" CONFIG_BACKUP_FOLDER
+                     "%s' (0600, not encrypted: protect it like a password)",
                      cluster_task->node_files.dir, name);
-    config_tree_done(&covered);
     config_tree_done(&tree);
     return code;
 }
@@ -112,13 +94,15 @@ struct restore_op {
     struct config_tree saved;
     struct config_tree now;
     struct config_tree merged;
+    struct config_restore restore;
+    const char *former; /* name of the backup of the replaced tree */
 };
 
 static enum atl_code write_merged_tree(struct restore_op *restore_op, struct atl_error *err)
 {
     config_tree_done(&restore_op->merged);
     ATL_TRY(list_tree(restore_op->cluster_task, &restore_op->now, err));
-    ATL_TRY(config_backup_merge(&restore_op->saved, &restore_op->now, &restore_op->merged, err));
+    ATL_TRY(config_backup_merge(&restore_op->restore, &restore_op->merged, err));
     return config_tree_file_write(&restore_op->cluster_task->node_files, CONFIG_RESTORE_FILE ".new",
                                   &restore_op->merged, err);
 }
@@ -192,21 +176,47 @@ static enum atl_code restore_alone(struct restore_op *restore_op, struct atl_err
     return config_cluster_task_reset(cluster_task, err);
 }
 
+static void report_restore(const struct restore_op *restore_op)
+{
+    struct atl_task *task = restore_op->cluster_task->task;
+    struct atl_arena *arena = restore_op->restore.arena;
+    const struct config_revoked *revoked = &restore_op->restore.revoked;
+    atl_task_log(task, "restored the tree from '%s'", restore_op->cluster_task->spec->file);
+    atl_task_log(task, "saved the replaced configuration as the backup '%s'", restore_op->former);
+    if (revoked->users.count > 0)
+        atl_task_log(task,
+                     "these users are disabled, because they were deleted or disabled after the backup: %s",
+                     atl_list_to_text(&revoked->users, arena));
+    if (revoked->tokens.count > 0)
+        atl_task_log(task, "these API tokens stay deleted: %s", atl_list_to_text(&revoked->tokens, arena));
+}
+
 enum atl_code config_cluster_task_restore(struct config_cluster_task *cluster_task, struct atl_error *err)
 {
-    struct restore_op restore_op = {.cluster_task = cluster_task};
+    struct restore_op restore_op = {
+        .cluster_task = cluster_task,
+        .restore = {.saved = &restore_op.saved,
+                    .now = &restore_op.now,
+                    .revives_accounts = cluster_task->spec->revive_accounts,
+                    .fill_random = atl_random_bytes_or_abort,
+                    .arena = &cluster_task->arena},
+        .former = config_tree_file_name("before-restore", &cluster_task->node_files, &cluster_task->arena)};
     struct config_cluster_conf conf;
-    char *name ATL_FREE_AT_EXIT = atl_format("backup/%s", cluster_task->spec->file);
+    char *name ATL_FREE_AT_EXIT = atl_format(CONFIG_BACKUP_FOLDER "%s", cluster_task->spec->file);
     enum atl_code code = config_node_files_conf(&cluster_task->node_files, &conf, err);
     if (code == ATL_OK)
         code = config_tree_file_read(&cluster_task->node_files, name, &restore_op.saved, err);
     if (code == ATL_OK)
         atl_task_progress(cluster_task->task, 0.2, "%zu files", restore_op.saved.count);
     if (code == ATL_OK)
+        code = list_tree(cluster_task, &restore_op.now, err);
+    if (code == ATL_OK)
+        code = config_tree_file_back_up(&cluster_task->node_files, restore_op.former, &restore_op.now, err);
+    if (code == ATL_OK)
         code = conf.state == CONFIG_MEMBER ? restore_cluster(&restore_op, &conf, err)
                                            : restore_alone(&restore_op, err);
     if (code == ATL_OK)
-        atl_task_log(cluster_task->task, "restored the tree from '%s'", name);
+        report_restore(&restore_op);
     config_tree_done(&restore_op.merged);
     config_tree_done(&restore_op.now);
     config_tree_done(&restore_op.saved);

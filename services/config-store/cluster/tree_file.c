@@ -3,8 +3,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "core/cluster/backup.h"
+#include "io/loop.h"
 #include "tree/drivers/backend.h"
 
 static enum atl_code write_tree(const struct config_node_files *node_files, const char *name,
@@ -120,6 +124,8 @@ enum atl_code config_tree_file_write(const struct config_node_files *node_files,
                                      const struct config_tree *tree, struct atl_error *err)
 {
     char *draft ATL_FREE_AT_EXIT = atl_format("%s.new", name);
+    char *folder ATL_FREE_AT_EXIT = atl_format("%s/" CONFIG_BACKUP_FOLDER, node_files->dir);
+    (void)mkdir(folder, 0700);                  /* if this fails, the write reports it */
     config_tree_file_remove(node_files, draft); /* left by an interrupted write */
     enum atl_code code = write_tree(node_files, draft, tree, err);
     if (code == ATL_OK)
@@ -128,4 +134,30 @@ enum atl_code config_tree_file_write(const struct config_node_files *node_files,
         code = config_node_files_rename(node_files, draft, name, err);
     config_tree_file_remove(node_files, draft);
     return code == ATL_OK ? verify_file(node_files, name, tree, err) : code;
+}
+
+enum atl_code config_tree_file_back_up(const struct config_node_files *node_files, const char *name,
+                                       const struct config_tree *tree, struct atl_error *err)
+{
+    struct config_tree covered = {.epoch = 0};
+    char *path ATL_FREE_AT_EXIT = atl_format(CONFIG_BACKUP_FOLDER "%s", name);
+    enum atl_code code = config_backup_select(tree, &covered, err);
+    if (code == ATL_OK)
+        code = config_tree_file_write(node_files, path, &covered, err);
+    config_tree_done(&covered);
+    return code;
+}
+
+const char *config_tree_file_name(const char *reason, const struct config_node_files *node_files,
+                                  struct atl_arena *arena)
+{
+    for (time_t now = atl_clock_wall_seconds();; now++) {
+        struct tm parts;
+        char stamp[32];
+        (void)strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", gmtime_r(&now, &parts));
+        const char *name = atl_arena_format(arena, "%s-%s", reason, stamp);
+        if (access(atl_arena_format(arena, "%s/" CONFIG_BACKUP_FOLDER "%s", node_files->dir, name), F_OK) !=
+            0)
+            return name;
+    }
 }

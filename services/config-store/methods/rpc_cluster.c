@@ -9,10 +9,12 @@
 #include "cluster/address.h"
 #include "cluster/cluster.h"
 #include "config.h"
+#include "core/migrations/migrations.h"
 #include "core/tree/options.h"
 #include "core/view/notes.h"
 #include "core/view/warnings.h"
 #include "pure/array.h"
+#include "pure/stored_format.h"
 #include "pure/upid.h"
 #include "view/view.h"
 
@@ -284,6 +286,7 @@ static void add_members(struct config_service *config, struct atl_arena *arena,
     pb_cluster_status_row_set_votes(row, now->total_votes);
     pb_cluster_status_row_set_expected_votes(row, now->expected_votes);
     pb_cluster_status_row_set_needed_votes(row, now->needed_votes);
+    pb_cluster_status_row_set_format(row, config_format_of(config_store_tree(config->store)));
     row->witness = config_cluster_witness(config->cluster, arena);
     row->has_witness_votes = row->witness != NULL;
     row->witness_votes = now->qdevice_votes > 0;
@@ -318,6 +321,10 @@ static void handle_status(struct config_service *config, struct atl_request *req
     if (now != NULL) {
         reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__StatusRow *, now->count + 1);
         add_members(config, arena, &reply);
+        if (reply.entry[0]->format < ATL_STORED_FORMAT)
+            atl_request_warn(request,
+                             "the upgrade is not complete: new features and defaults wait until all nodes "
+                             "run release " ATL_STORED_FORMAT_RELEASE " and are online");
         config_view_backup_jobs(config, &reply, arena);
         atl_request_reply(request, &reply.base);
         return;

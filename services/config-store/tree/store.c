@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/tree/author.h"
+#include "core/tree/backup_keys.h"
 #include "core/tree/guest_identities.h"
 #include "io/log.h"
 #include "io/random.h"
@@ -291,9 +292,14 @@ void config_store_txn(struct config_store *store, const struct config_txn *txn, 
                       config_store_done_fn *fn, void *user)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct config_identity_source source = {&store->tree, store->node, atl_random_bytes_or_abort,
-                                                  &arena};
-    const struct config_txn whole = config_txn_with_identities(txn, &source);
+    const struct config_identity_source source = {&store->tree, atl_random_bytes_or_abort, &arena};
+    struct config_txn whole = config_txn_with_identities(txn, &source);
+    struct config_store_result refusal = {0};
+    refusal.code = config_txn_keep_backup_keys(&store->tree, &whole, &arena, &refusal.error);
+    if (refusal.code != ATL_OK) {
+        fn(&refusal, user);
+        return;
+    }
     if (store->shared != NULL)
         config_shared_txn(store, &whole, request_id, fn, user);
     else

@@ -53,8 +53,8 @@ void config_store_close(struct config_store **store);
 
 /*
  * Submits a transaction. Calls fn exactly once: after the commit, or immediately if there is an error or
- * nothing to write. The files of guests get their identities. request_id: CONFIG_REQUEST_ID_SIZE bytes, or
- * NULL.
+ * nothing to write. The files of guests get their identities, and replaced keys of backups go to the keyring.
+ * request_id: CONFIG_REQUEST_ID_SIZE bytes, or NULL.
  */
 void config_store_txn(struct config_store *store, const struct config_txn *txn, const uint8_t *request_id,
                       config_store_done_fn *fn, void *user);

@@ -17,7 +17,6 @@
 #include "pure/codec.h"
 #include "pure/files.h"
 #include "pure/text.h"
-#include "view/first_identities.h"
 #include "view/status_relay.h"
 
 #define TICK (2 * ATL_SECOND)
@@ -32,8 +31,6 @@ struct config_view {
     bool pools_changed;
     bool owners_changed;
     bool has_owners;
-    bool lacks_identities; /* a guest may have none */
-    bool is_writing_identities;
 };
 
 /* Sets the HA state of a resource (vm:100, ct:101) from the manager's record. */
@@ -112,7 +109,6 @@ static void on_change(const char *path, const struct config_file *file, void *us
     struct config_guest_path guest = config_guest_path(path);
     if (guest.type != CONFIG_NO_GUEST) {
         view->pools_changed |= config_status_find_guest(view->status, guest.vmid) == NULL;
-        view->lacks_identities |= file != NULL && config_guest_lacks_identity(file);
         update_guest(view, &guest, file);
         load_ha_state(view, &guest);
     } else if (atl_text_begins(path, ATL_HA_RESOURCE_RECORD)) {
@@ -165,8 +161,6 @@ static void on_tick(void *user)
 {
     struct config_view *view = user;
     config_status_tick(view->status, atl_loop_now(view->config->loop));
-    if (view->lacks_identities)
-        view->lacks_identities = config_give_first_identities(view->config, &view->is_writing_identities);
 }
 
 /*

@@ -11,11 +11,13 @@
 #include "atoll/cluster/v1/work.msg.h"
 #include "cluster/internal.h"
 #include "cluster/secrets/pki.h"
+#include "core/migrations/migrations.h"
 #include "identity/identity.h"
 #include "pure/codec.h"
 #include "pure/foreign.h"
 #include "pure/number.h"
 #include "pure/pack.h"
+#include "pure/stored_format.h"
 #include "view/view.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
@@ -95,6 +97,24 @@ static enum atl_code add_to_conf(struct admission *admission, struct atl_error *
     return config_corosync_add(conf, &node, err);
 }
 
+/* The files that the node brings must have the format of the cluster's tree. */
+static enum atl_code check_format(const struct admission *admission, struct atl_error *err)
+{
+    const uint32_t format = config_format_of(config_store_ahead(admission->cluster->config->store));
+    if (admission->params->format < ATL_STORED_FORMAT)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "node '%s' runs an earlier release of Atoll than the cluster; install "
+                        "release " ATL_STORED_FORMAT_RELEASE " on the node first",
+                        admission->node);
+    if (admission->params->format > format)
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            "node '%s' has a newer stored format than the cluster; first install the node's release "
+            "of Atoll on all nodes of the cluster, and bring them online",
+            admission->node);
+    return ATL_OK;
+}
+
 static enum atl_code check_node(struct admission *admission, struct atl_error *err)
 {
     const Atoll__Cluster__V1__NewNode *params = admission->params;
@@ -109,6 +129,7 @@ static enum atl_code check_node(struct admission *admission, struct atl_error *e
     if (!writable)
         return atl_fail_for(err, ATL_REASON_NO_QUORUM, NULL,
                             "the cluster has no quorum: joining is not possible");
+    ATL_TRY(check_format(admission, err));
     ATL_TRY(check_guests(admission, err));
     return add_to_conf(admission, err);
 }

@@ -7,6 +7,7 @@
 
 #include "cluster/daemons.h"
 #include "cluster/task_internal.h"
+#include "pure/stored_format.h"
 #include "rest/peer.h"
 #include "task/wait.h"
 #include "tree/drivers/seal.h"
@@ -22,6 +23,7 @@ static void add_params(struct config_cluster_task *cluster_task, struct atl_peer
 {
     const Atoll__Cluster__V1__ClusterWork *spec = cluster_task->spec;
     atl_peer_param(peer, "apiversion", "1");
+    atl_peer_param(peer, "format", atl_arena_format(&cluster_task->arena, "%d", ATL_STORED_FORMAT));
     atl_peer_param(peer, "csr", csr);
     atl_peer_param(peer, "link0", cluster_task->address);
     if (spec->n_link > 1)
@@ -54,6 +56,10 @@ static enum atl_code request_admission(struct config_cluster_task *cluster_task,
             *ret_data = data;
             return ATL_OK;
         }
+        if (code == ATL_E_STATE && atl_peer_refused(peer, "format"))
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "the cluster runs an earlier release of Atoll than this node; install "
+                            "release " ATL_STORED_FORMAT_RELEASE " on all its nodes first");
         if (busy != NULL)
             code =
                 atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s answered: %s", cluster_task->spec->endpoint, busy);

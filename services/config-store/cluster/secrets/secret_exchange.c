@@ -3,6 +3,7 @@
 
 #include "atoll/cluster/v1/work.msg.h"
 #include "bus/handlers.h"
+#include "cluster/format.h"
 #include "cluster/internal.h"
 #include "cluster/secrets/secrets.h"
 
@@ -95,7 +96,7 @@ static enum atl_code handle_get_secrets(struct config_service *config, struct at
 }
 
 ATL_HANDLERS(cluster_v1_Peers, struct config_service, .GetSecrets_try = handle_get_secrets,
-             .TakeOut_try = config_handle_take_out);
+             .TakeOut_try = config_handle_take_out, .PrepareFormat_try = config_handle_prepare_format);
 
 void config_serve_peers(struct config_service *config)
 {

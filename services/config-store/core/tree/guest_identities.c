@@ -3,14 +3,10 @@
 
 #include <string.h>
 
-#include "atoll/store/v1/directory.atl.h"
 #include "core/tree/author.h"
-#include "pure/codec.h"
 #include "pure/guest_identity.h"
 #include "pure/lines.h"
 #include "pure/text.h"
-
-#define DIRECTORY_FOLDER ".state/directory/"
 
 struct identity_search {
     const struct config_tree *tree;
@@ -18,24 +14,6 @@ struct identity_search {
     size_t earlier_count;
     uint32_t vmid;
 };
-
-bool config_has_node_without_identities(const struct config_tree *tree, const char *node)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    for (size_t at = config_tree_seek(tree, DIRECTORY_FOLDER); at < tree->count; at++) {
-        const struct config_file *file = tree->files[at];
-        const char *name = atl_text_after(file->path, DIRECTORY_FOLDER);
-        if (name == NULL)
-            break;
-        const Atoll__Store__V1__DirectoryNode *record =
-            (const void *)atl_unpack(&atl_msg_store_v1_DirectoryNode, file->bytes, file->size, &arena);
-        if (!atl_text_is(name, node) &&
-            (record == NULL ||
-             (!record->associate && record->protocol_minor < ATL_GUEST_IDENTITY_PROTOCOL_MINOR)))
-            return true;
-    }
-    return false;
-}
 
 /* Keeps the bytes if an added line suits their encoding. Returns NULL if they are not text. */
 static const char *text_for_identity(const uint8_t *bytes, size_t size, struct atl_arena *arena)
@@ -118,14 +96,12 @@ static void set_identity(struct config_op *put, struct identity_search *search, 
     const struct config_file *old = config_tree_guest(source->tree, search->vmid);
     const char *present =
         old != NULL ? atl_guest_identity_read(old->bytes, old->size, search->vmid, arena) : NULL;
-    const struct atl_guest_identity_change change = {
-        .text = text_for_identity(put->bytes, put->size, arena),
-        .vmid = search->vmid,
-        .present = present,
-        .is_by_editor = is_by_editor,
-        .has_older_node = present == NULL && config_has_node_without_identities(source->tree, source->node),
-        .is_taken = is_identity_taken,
-        .user = search};
+    const struct atl_guest_identity_change change = {.text = text_for_identity(put->bytes, put->size, arena),
+                                                     .vmid = search->vmid,
+                                                     .present = present,
+                                                     .is_by_editor = is_by_editor,
+                                                     .is_taken = is_identity_taken,
+                                                     .user = search};
     if (change.text == NULL || (present == NULL && !has_room_for_identity(put->size)))
         return;
 

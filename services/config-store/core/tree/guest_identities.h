@@ -7,13 +7,9 @@
 
 struct config_identity_source {
     const struct config_tree *tree;
-    const char *node; /* this one; may be NULL */
     void (*fill_random)(void *bytes, size_t size);
     struct atl_arena *arena;
 };
-
-/* True if another node of the cluster does not know identities. */
-bool config_has_node_without_identities(const struct config_tree *tree, const char *node);
 
 /* True for the file of a guest that a write of the same bytes would give its first identity. */
 bool config_guest_lacks_identity(const struct config_file *file);
