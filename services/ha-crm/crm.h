@@ -46,6 +46,7 @@ struct crm_members {
     bool quorate;
     bool witness;       /* the cluster has a witness */
     bool witness_votes; /* the witness currently votes */
+    bool has_two_votes; /* see ha/votes.h */
     atl_ns reported_at; /* 0: never */
     struct atl_call *call;
     struct atl_timer *fast_poll; /* NULL: only the tick polls */

@@ -5,6 +5,7 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "crm.h"
 #include "ha/times.h"
+#include "ha/votes.h"
 
 enum { LOAD_MS = 5000, FAST_POLL_MS = 40 };
 #define DEADLINE (2 * ATL_SECOND)
@@ -30,6 +31,7 @@ static void on_members(const struct atl_reply *reply, void *user)
     members->count = 0;
     members->quorate = members->witness = members->witness_votes = false;
     members->reported_at = atl_clock_boot();
+    members->has_two_votes = atl_ha_has_two_votes(status);
     for (size_t i = 0; i < status->n_entry; i++) {
         const Atoll__Cluster__V1__StatusRow *row = status->entry[i];
         if (strcmp(row->type, "cluster") == 0) {

@@ -134,6 +134,18 @@ static enum atl_code need_watchdog(const struct crm *crm, const char *node, stru
         node, fault);
 }
 
+static enum atl_code need_third_vote(const struct crm *crm, struct atl_error *err)
+{
+    if (!crm->members.has_two_votes)
+        return ATL_OK;
+    return atl_fail(
+        err, ATL_E_STATE, "sid",
+        ATL_CODED("ha-two-votes",
+                  "high availability needs a third vote, because a cluster with two votes loses its "
+                  "quorum with either node; add a witness (atoll cluster witness create ADDRESS) or a "
+                  "third node"));
+}
+
 /* With local disks, another node could take over the configuration but not the data. */
 static char *find_local_storages(const struct crm *crm, const char *sid, const char *node,
                                  struct atl_arena *arena)
@@ -171,6 +183,7 @@ enum atl_code crm_rpc_check_resource(struct crm *crm, struct atl_request *reques
     if (crm_guest(crm, (uint32_t)strtoul(sid + 3, NULL, 10), arena, &node) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "sid", "there is no guest %s", sid + 3);
     reply.watchdog = find_watchdog_fault(crm, node, arena);
+    reply.has_needs_witness = reply.needs_witness = crm->members.has_two_votes;
     if (crm->members.count > 1)
         reply.local_storages = find_local_storages(crm, sid, node, arena);
     return atl_request_reply(request, &reply.base);
@@ -192,6 +205,7 @@ static enum atl_code prepare_addition(struct atl_change *change, struct atl_aren
         return atl_fail(err, ATL_E_INVALID, "type", "resource '%s' is not of type '%s'", sid, params->type);
     if (crm_guest(crm, (uint32_t)strtoul(sid + 3, NULL, 10), arena, &node) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "sid", "there is no guest %s", sid + 3);
+    ATL_TRY(need_third_vote(crm, err));
     ATL_TRY(need_watchdog(crm, node, arena, err));
     if (crm->members.count > 1 && !params->local_disks)
         ATL_TRY(need_shared_disks(crm, sid, node, arena, err));

@@ -268,6 +268,10 @@ void crm_rpc_current(struct crm *crm, struct atl_request *request,
     add_fencing(&show_op);
     atl_tree_cache_each(show_op.crm->tree_cache, ATL_HA_LRM, add_agent, &show_op);
     add_resources(&show_op);
+    if (crm->members.has_two_votes)
+        atl_request_warn(request,
+                         "no guest can fail over and no watchdog is armed, because the cluster has only "
+                         "two votes; add a witness or a third node");
     warn_about_failover(request, &reply);
     atl_request_reply(request, &reply.base);
 }

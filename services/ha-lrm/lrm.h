@@ -83,6 +83,7 @@ struct lrm {
     bool guests_again;
     bool quorate;
     bool alone;          /* the node is not in a cluster */
+    bool two_votes;      /* see LrmView */
     uint64_t quorate_ms; /* when the quorum was last reported */
     struct atl_call *members_call;
     uint64_t arm_requested_ms;

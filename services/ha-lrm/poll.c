@@ -5,9 +5,11 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/ha/v1/local.msg.h"
 #include "bus/packed.h"
+#include "ha/votes.h"
 #include "lrm.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/stored_format.h"
 
 #define DEADLINE (2 * ATL_SECOND)
 
@@ -68,13 +70,15 @@ static void on_members(const struct atl_reply *reply, void *user)
     if (reply->code != ATL_OK)
         return;
     const Atoll__Cluster__V1__GetStatusReply *status = (const void *)reply->output;
-    lrm->quorate = false;
+    lrm->quorate = lrm->two_votes = false;
     lrm->quorate_ms = lrm_now_ms();
     for (size_t i = 0; i < status->n_entry; i++) {
         if (strcmp(status->entry[i]->type, "cluster") != 0)
             continue;
         alone = false;
         lrm->quorate = status->entry[i]->quorate;
+        lrm->two_votes =
+            status->entry[i]->format >= ATL_STORED_FORMAT_UNWATCHED && atl_ha_has_two_votes(status);
     }
     lrm->quorate |= alone;
     lrm->alone = alone;

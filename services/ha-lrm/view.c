@@ -120,6 +120,7 @@ static void add_watchdog(const struct view_op *view_op)
     view->has_last_fed_ms = watchdog->last_fed_ms != 0;
     view->last_fed_ms = watchdog->last_fed_ms;
     pb_ha_lrm_view_set_alone(view, view_op->lrm->alone);
+    pb_ha_lrm_view_set_two_votes(view, view_op->lrm->two_votes);
     if (!watchdog->armed && watchdog->error[0] != '\0')
         view->no_watchdog = atl_arena_strdup(view_op->arena, watchdog->error);
 }

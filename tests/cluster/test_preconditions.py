@@ -14,7 +14,7 @@ class Preconditions(unittest.TestCase):
         testbed = Testbed(f"precond{os.getpid()}")
         self.addCleanup(testbed.down)
         testbed.up(2)
-        testbed.make_cluster()
+        testbed.make_cluster(first_votes=2)
         rest = testbed.rest(1)
         for vmid, node in ((100, "n1"), (101, "n1"), (102, "n2")):
             rest.wait(rest.post(f"/nodes/{node}/qemu", vmid=vmid, memory=64))

@@ -160,9 +160,11 @@ class Testbed:
             self.make_admin(i)
         self.write_env()
 
-    def make_cluster(self, name: str = "testbed") -> None:
-        """Joins all nodes into a cluster. From then on, all nodes have the first node's users and tokens."""
-        self.atoll(1, "cluster", "create", name, "--link0", self.address(1))
+    def make_cluster(self, name: str = "testbed", first_votes: int = 1) -> None:
+        """Joins all nodes into a cluster. From then on, all nodes have the first node's users and tokens.
+
+        Two nodes accept HA resources only if the first one has two votes."""
+        self.atoll(1, "cluster", "create", name, "--link0", self.address(1), "--votes", str(first_votes))
         for i in list(self.numbers())[1:]:
             token = wait_until(20, self.join_token, 0.2)
             self.atoll(i, "cluster", "join", self.address(1), "--token", token, "--link0", self.address(i))

@@ -101,7 +101,7 @@ def main() -> None:
     Failover.bed = bed = Testbed("web-failover")
     try:
         bed.up(2)
-        bed.make_cluster()
+        bed.make_cluster(first_votes=2)
         NetworkCase.page = Browser(bed.node(1).url)
         try:
             unittest.main(verbosity=2, warnings="ignore")

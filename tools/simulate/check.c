@@ -131,9 +131,14 @@ void sim_check_start(struct sim *sim, const struct sim_node *node, const struct 
         sim_fail(sim, "%s starts %s without quorum", node->name, sim->guests[job->guest].sid);
 }
 
+bool sim_may_run_guests(const struct sim *sim, const struct sim_node *node)
+{
+    return node->armed || sim->node_count <= 2;
+}
+
 void sim_check_spawn(struct sim *sim, const struct sim_node *node, const struct sim_guest *guest)
 {
-    if (!node->armed && sim->node_count > 1)
+    if (!sim_may_run_guests(sim, node))
         sim_fail(sim, "%s runs on %s without a watchdog", guest->sid, node->name);
 }
 

@@ -150,7 +150,7 @@ static bool send_move(struct sim *sim, struct sim_node *node, struct sim_job *jo
     return true;
 }
 
-/* Resumes the paused guest on the target, if that machine has not rebooted and its watchdog is armed. */
+/* Resumes the paused guest on the target, if that machine has not rebooted and may run guests. */
 static void resume_at_target(struct sim *sim, struct sim_node *node, struct sim_job *job)
 {
     struct sim_guest *guest = &sim->guests[job->guest];
@@ -160,7 +160,7 @@ static void resume_at_target(struct sim *sim, struct sim_node *node, struct sim_
     sim_log(sim, node->name, "-", "%s has moved to %s", guest->sid, target->name);
     guest->disk_node = target->index;
     if (strcmp(job->action, "migrate") == 0 && target->boot == job->target_boot && target->power == SIM_UP &&
-        target->armed) {
+        sim_may_run_guests(sim, target)) {
         guest->running |= 1U << target->index;
         sim->counts.migrations++;
         sim_check_running(sim);
@@ -222,7 +222,7 @@ static void hand_over(struct sim *sim, struct sim_node *node, struct sim_job *jo
     struct sim_guest *guest = &sim->guests[job->guest];
     const struct sim_node *target = &sim->nodes[job->target];
     bool same = target->boot == job->target_boot && sim_linked(sim, SIM_NET_ETCD, node->index, job->target);
-    if (live && same && target->armed) {
+    if (live && same && sim_may_run_guests(sim, target)) {
         guest->held |= 1U << node->index;
         guest->running &= ~(1U << node->index);
     } else if (!live) {

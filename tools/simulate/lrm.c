@@ -116,6 +116,7 @@ static void build_view(struct sim *sim, struct sim_node *node, struct atl_arena 
     view->has_attempted_ms = lrm->has_attempted;
     view->attempted_ms = lrm->attempted_ms;
     pb_ha_lrm_view_set_alone(view, sim->node_count == 1);
+    pb_ha_lrm_view_set_two_votes(view, sim->node_count == 2);
     pb_ha_lrm_view_set_no_watchdog(view, node->no_watchdog ? "there is no watchdog" : NULL);
     pb_ha_lrm_view_set_lost(view, lrm->lost);
     pb_ha_lrm_view_set_order(view, lrm->order);

@@ -455,6 +455,8 @@ void sim_check_txn(struct sim *sim, const struct sim_call *call);
 void sim_check_running(struct sim *sim);
 void sim_check_reset(struct sim *sim, const struct sim_node *node);
 void sim_check_start(struct sim *sim, const struct sim_node *node, const struct sim_job *job);
+/* True if the node's watchdog is armed, or the cluster has too few votes for a failover. */
+bool sim_may_run_guests(const struct sim *sim, const struct sim_node *node);
 void sim_check_spawn(struct sim *sim, const struct sim_node *node, const struct sim_guest *guest);
 void sim_check_leave(struct sim *sim, int node, int guest);
 void sim_check_end(struct sim *sim);

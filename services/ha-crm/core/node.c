@@ -118,12 +118,15 @@ static bool is_expired(const struct crm_round *round, const struct crm_node *nod
 }
 
 /*
- * True if the node may run a guest that was not started under the lock, and no heartbeat confirms an armed
+ * True if a guest may still run after the lock has expired. That is so if the node runs its guests without a
+ * watchdog. It is also so if a guest was not started under the lock, and no heartbeat confirms an armed
  * watchdog.
  */
 static bool guest_may_outlive_lock(const struct crm_round *round, const struct crm_node *node)
 {
     const Atoll__Ha__V1__Heartbeat *heartbeat = node->view->heartbeat;
+    if (heartbeat != NULL && heartbeat->unwatched)
+        return !node->view->removed;
     if (heartbeat != NULL && heartbeat->armed && heartbeat->incarnation == node->view->lock->incarnation)
         return false;
     for (size_t i = 0; i < round->guest_count; i++) {

@@ -213,10 +213,9 @@ static void plan_start(struct lrm_round *round, const Atoll__Ha__V1__LocalResour
     bool failed = result != NULL && strcmp(result->outcome, "done") != 0;
     if (!local->known || local->running || failed || round->leaving)
         return;
-    bool watched = round->view->armed || round->needs_no_watchdog;
-    if (!watched && !round->view->watchdog_down && round->view->no_watchdog == NULL)
-        return; /* it is being armed */
-    if (!round->view->quorate || !watched) {
+    if (!round->may_run_guests && why_unwatched(round) == NULL)
+        return; /* the watchdog is being armed, or the heartbeat is about to say that the node has none */
+    if (!round->view->quorate || !round->may_run_guests) {
         lrm_decide(round, local->sid, atl_arena_format(round->arena, "leave %s stopped", local->sid),
                    round->view->quorate ? why_unwatched(round) : "there is no quorum");
         return;
@@ -230,7 +229,7 @@ static void plan_start(struct lrm_round *round, const Atoll__Ha__V1__LocalResour
 
 static void plan_move(struct lrm_round *round, const Atoll__Ha__V1__LocalResource *local, const char *action)
 {
-    bool carries = strcmp(action, "migrate") != 0 || round->view->armed;
+    bool carries = strcmp(action, "migrate") != 0 || round->may_run_guests;
     if (local->known && local->service->target != NULL && round->view->quorate && carries &&
         result_of(round, local, action) == NULL)
         add_job(round, local, action, "requested by the manager");
@@ -313,7 +312,7 @@ static const Atoll__Ha__V1__JobResult *result_to_report(struct lrm_round *round,
         return NULL;
     const Atoll__Ha__V1__JobResult *known = result_of(round, local, duty->action);
     bool failed = known != NULL && strcmp(known->outcome, "done") != 0;
-    if (strcmp(duty->action, "start") == 0 && !round->view->armed && !round->needs_no_watchdog && !failed)
+    if (strcmp(duty->action, "start") == 0 && !round->may_run_guests && !failed)
         return NULL; /* do not confirm a guest that runs without a watchdog */
     if (known != NULL)
         return known;

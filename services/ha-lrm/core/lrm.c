@@ -53,6 +53,22 @@ static struct atl_ha_times times_of(const struct lrm_round *round)
     return atl_ha_times_of(greater((uint32_t)own, ATL_HA_TICK_MIN_MS));
 }
 
+/* Decides whether the node does without a watchdog, and whether the managers know that yet. */
+static void evaluate_watchdog(struct lrm_round *round)
+{
+    const Atoll__Ha__V1__LrmView *view = round->view;
+    const bool is_own_boot =
+        view->lock != NULL && !view->lock->fenced && lrm_text_is(view->lock->boot, view->boot);
+    round->was_unwatched = is_own_boot && view->heartbeat != NULL && view->heartbeat->unwatched;
+    /* A restarted agent learns the votes together with the quorum. */
+    round->avoids_watchdog = view->two_votes || (round->was_unwatched && !view->quorate);
+    const bool lacks_watchdog = view->alone && (view->watchdog_down || view->no_watchdog != NULL);
+    round->needs_no_watchdog =
+        (lacks_watchdog || round->avoids_watchdog) && !view->armed && !view->watchdog_stuck;
+    round->may_run_guests =
+        view->armed || (round->needs_no_watchdog && (round->was_unwatched || view->alone));
+}
+
 static void evaluate_lock(struct lrm_round *round)
 {
     const Atoll__Ha__V1__LrmView *view = round->view;
@@ -62,9 +78,7 @@ static void evaluate_lock(struct lrm_round *round)
     round->lost = !round->mine && (view->lost || (view->has_renewed_ms && lock != NULL));
     round->fresh = view->has_renewed_ms && !round->lost && view->now_ms >= view->renewed_ms &&
                    view->now_ms - view->renewed_ms < horizon_of(round);
-    round->needs_no_watchdog =
-        view->alone && !view->armed && (view->watchdog_down || view->no_watchdog != NULL);
-    round->needs_no_watchdog &= !view->watchdog_stuck;
+    evaluate_watchdog(round);
     round->is_lock_short = round->mine && lock->watchdog_ms < view->reset_ms;
     round->must_feed_on = view->armed && view->has_disarm_refused_ms &&
                           view->now_ms - view->disarm_refused_ms < DISARM_RETRY_MS;
@@ -107,7 +121,10 @@ static void write_heartbeat(struct lrm_round *round, struct atl_ha_txn *txn, uin
     Atoll__Ha__V1__Heartbeat heartbeat = pb_ha_heartbeat();
     heartbeat.incarnation = round->view->incarnation;
     heartbeat.sequence = sequence;
-    heartbeat.has_armed = heartbeat.armed = armed;
+    const bool is_unwatched =
+        round->avoids_watchdog || round->needs_no_watchdog || (round->was_unwatched && !round->view->armed);
+    heartbeat.has_unwatched = heartbeat.unwatched = is_unwatched;
+    heartbeat.has_armed = heartbeat.armed = armed && !is_unwatched;
     heartbeat.has_time = round->view->has_wall;
     heartbeat.time = round->view->wall;
     atl_ha_txn_put(txn, path_of(round, ATL_HA_HEARTBEAT), &heartbeat.base);
@@ -193,18 +210,35 @@ static void lengthen_lock(struct lrm_round *round, struct atl_ha_txn *txn)
         atl_arena_format(round->arena, "the watchdog needs %" PRIu32 " ms for a reset", lock.watchdog_ms));
 }
 
+/*
+ * Disarms the watchdog under the lock, once the tree says that the node runs unwatched. No unconfirmed
+ * heartbeat may be on its way, because that heartbeat could still claim an armed watchdog.
+ */
+static void plan_unwatch(struct lrm_round *round)
+{
+    const Atoll__Ha__V1__LrmView *view = round->view;
+    const bool is_confirmed =
+        round->fresh && view->has_attempted_ms && view->renewed_ms >= view->attempted_ms;
+    if (!view->armed || !round->was_unwatched || !is_confirmed || view->in_flight || round->must_feed_on)
+        return;
+    pb_ha_lrm_plan_set_disarm(round->plan, true);
+    lrm_decide(round, NULL, "disarm the watchdog", "with two votes, no node could recover the guests");
+}
+
 static void plan_hold(struct lrm_round *round)
 {
     const Atoll__Ha__V1__LrmView *view = round->view;
     bool useful =
         round->needed && !round->leaving && (view->armed || !view->watchdog_down || round->needs_no_watchdog);
     bool keep = !round->may_release || useful || round->must_feed_on;
-    if (keep && !view->armed && !view->watchdog_down && !round->is_lock_short) {
+    if (round->avoids_watchdog) {
+        plan_unwatch(round);
+    } else if (keep && !view->armed && !view->watchdog_down && !round->is_lock_short) {
         pb_ha_lrm_plan_set_arm(round->plan, true);
         lrm_decide(round, NULL, "arm the watchdog", "guests will run under the lock");
     }
-    bool newly_armed =
-        view->armed && !view->in_flight && (view->heartbeat == NULL || !view->heartbeat->armed);
+    bool newly_armed = view->armed && !round->avoids_watchdog && !view->in_flight &&
+                       (view->heartbeat == NULL || !view->heartbeat->armed);
     if (!is_due(round) && !newly_armed)
         return;
     if (!keep) {

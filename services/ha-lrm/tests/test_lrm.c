@@ -2,6 +2,7 @@
 #include "atl_test.h"
 
 #include "core/lrm.h"
+#include "pure/codec.h"
 
 static char here[] = "pve1", elsewhere[] = "pve2", boot[] = "now", earlier[] = "earlier";
 enum { NOW = 100000, RUN = 7, SERVICES = 8 };
@@ -9,7 +10,8 @@ enum { NOW = 100000, RUN = 7, SERVICES = 8 };
 /*
  * A situation is a list of words; times are in ms before now:
  * - quorate, maintenance, armed, nowatchdog, nodevice, alone, underway, lost, releasing, overdue,
- *   unsaid (the heartbeat does not report an armed watchdog), disarming, stuck
+ *   unsaid (the heartbeat does not report an armed watchdog), disarming, stuck, pair (two votes),
+ *   unwatched (the heartbeat has that flag)
  * - reset=MS (that the device needs), refused=MS (a disarm)
  * - renewed=MS, attempted=MS, tick=MS, order=WORD, arm=STATE, policy=WORD
  * - lock=mine, run (from an earlier run), boot (from an earlier boot), fenced,
@@ -205,7 +207,9 @@ static void parse_situation(struct given *given, const char *words)
         view->lost |= strcmp(word, "lost") == 0;
         view->overdue |= strcmp(word, "overdue") == 0;
         view->releasing |= strcmp(word, "releasing") == 0;
-        given->heartbeat.armed &= strcmp(word, "unsaid") != 0;
+        view->two_votes |= strcmp(word, "pair") == 0;
+        given->heartbeat.unwatched |= strcmp(word, "unwatched") == 0;
+        given->heartbeat.armed &= strcmp(word, "unsaid") != 0 && !given->heartbeat.unwatched;
     }
 }
 
@@ -365,6 +369,29 @@ static void one_node_alone_needs_no_watchdog(void **state)
          "start vm:1"},
         {"quorate alone nowatchdog vm:1=request_start/1/here", "acquire"},
         {"quorate nowatchdog vm:1=request_start/1/here", ""},
+    };
+    check_cases(rows, ATL_COUNT(rows), false);
+}
+
+static void two_votes_never_arm_a_watchdog(ATL_UNUSED void **state)
+{
+    static const struct row rows[] = {
+        {"quorate pair nowatchdog vm:1=request_start/1/here", "acquire"},
+        /* A guest starts only after the managers can read that the node has no watchdog. */
+        {"quorate pair lock=mine unsaid renewed=300 attempted=300 vm:1=request_start/1/here", ""},
+        {"quorate pair lock=mine unwatched renewed=300 attempted=300 vm:1=request_start/1/here",
+         "start vm:1"},
+        {"quorate pair lock=mine unwatched renewed=300 attempted=300 vm:1=migrate/1/run/to=pve2",
+         "migrate vm:1 pve2"},
+        /* The third vote has gone. */
+        {HELD "pair vm:1=started/1/run", "feed+2200"},
+        {HELD "pair unwatched vm:1=started/1/run", "feed+2200; disarm"},
+        {HELD "pair unwatched attempted=100 vm:1=started/1/run", "feed+2200"},
+        {HELD "pair unwatched underway vm:1=started/1/run", "feed+2200"},
+        {HELD "pair unwatched refused=100 vm:1=started/1/run", "feed+2200"},
+        /* A restarted agent does not know the votes yet, and then learns of a third one. */
+        {"lock=mine unwatched renewed=300 attempted=300 vm:1=started/1/run", ""},
+        {"quorate lock=mine unwatched renewed=300 attempted=300 vm:1=started/1/run", "arm"},
     };
     check_cases(rows, ATL_COUNT(rows), false);
 }
@@ -560,6 +587,31 @@ static void a_heartbeat_says_whether_the_watchdog_runs(void **state)
     assert_false(reports_armed("quorate armed lock=boot vm:1=started/1/run"));
 }
 
+static bool reports_unwatched(const char *situation)
+{
+    struct given given;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    parse_situation(&given, situation);
+    const Atoll__Store__V1__TxnRequest *txn = lrm_round(&given.view, &arena)->lock_txn;
+    const ProtobufCBinaryData *bytes = &txn->operation[txn->n_operation - 1]->content;
+    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
+    const Atoll__Ha__V1__Heartbeat *heartbeat =
+        atoll__ha__v1__heartbeat__unpack(&allocator, bytes->len, bytes->data);
+    assert_false(heartbeat->armed && heartbeat->unwatched);
+    return heartbeat->unwatched;
+}
+
+static void a_heartbeat_says_unwatched_until_the_watchdog_runs(ATL_UNUSED void **state)
+{
+    assert_true(reports_unwatched(DUE "pair vm:1=started/1/run"));
+    assert_true(reports_unwatched("quorate pair vm:1=started/1/run"));
+    assert_true(reports_unwatched("quorate alone nodevice vm:1=started/1/run"));
+    assert_true(reports_unwatched("quorate nodevice lock=mine unwatched renewed=500 vm:1=started/1/run"));
+    assert_true(reports_unwatched("quorate lock=run unwatched vm:1=started/1/run"));
+    assert_false(reports_unwatched("quorate lock=boot unwatched vm:1=started/1/run"));
+    assert_false(reports_unwatched(DUE "unwatched vm:1=started/1/run"));
+}
+
 static void the_horizon_never_shrinks_while_the_watchdog_runs(void **state)
 {
     (void)state;
@@ -683,6 +735,8 @@ int main(void)
         cmocka_unit_test(it_feeds_only_while_a_renewal_is_fresh),
         cmocka_unit_test(it_arms_before_the_first_start),
         cmocka_unit_test(one_node_alone_needs_no_watchdog),
+        cmocka_unit_test(two_votes_never_arm_a_watchdog),
+        cmocka_unit_test(a_heartbeat_says_unwatched_until_the_watchdog_runs),
         cmocka_unit_test(only_harmless_locks_are_ignored),
         cmocka_unit_test(it_executes_the_managers_orders),
         cmocka_unit_test(it_runs_at_most_64_starts),

@@ -63,9 +63,9 @@ static enum atl_code guard_node(const struct guard_op *guard_op, const char *nod
     const char *heartbeat_path = atl_arena_format(guard_op->arena, ATL_HA_HEARTBEAT "%s", node);
     const Atoll__Ha__V1__Heartbeat *heartbeat =
         (const void *)message_at(guard_op, &atl_msg_ha_v1_Heartbeat, heartbeat_path);
-    bool armed =
-        heartbeat != NULL && heartbeat->armed && lock != NULL && heartbeat->incarnation == lock->incarnation;
-    if (must_hold && !armed)
+    bool may_run_guests = heartbeat != NULL && (heartbeat->armed || heartbeat->unwatched) && lock != NULL &&
+                          heartbeat->incarnation == lock->incarnation;
+    if (must_hold && !may_run_guests)
         return atl_fail(guard_op->err, ATL_E_STATE, NULL,
                         "the watchdog of node '%s' is not running yet: HA guests must not run there", node);
     return add_compare(guard_op, path);

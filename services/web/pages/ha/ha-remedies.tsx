@@ -31,8 +31,9 @@ interface Findings {
     obstacles: Partial<Record<Remedy, FormNote | undefined>>;
 }
 
-/** A guest that can fail over has neither. */
+/** A guest that can fail over has none of these. */
 interface Check {
+    needsWitness?: boolean;
     watchdog?: string;
     findings?: Findings;
 }
@@ -112,7 +113,8 @@ async function readFindings(guest: Guest): Promise<Findings> {
 async function readCheck(sid: string): Promise<Check> {
     const guest = findGuest(sid.replace(/.*:/, ''));
     if (!guest) return {};
-    const { watchdog, 'local-storages': storages } = await checkGuest(guest);
+    const { watchdog, 'local-storages': storages, 'needs-witness': needsWitness } = await checkGuest(guest);
+    if (needsWitness) return { needsWitness: true };
     return { watchdog, findings: storages ? await readFindings(guest) : undefined };
 }
 
@@ -168,9 +170,10 @@ export function useRemedies(sid?: string, isManaged = false): Remedies {
                 !(isManaged && remedy === 'accept'),
         );
     const notes = (values: Values): (FormNote | false)[] => {
-        const { watchdog, findings } = checkOf(values)?.data ?? {};
+        const { needsWitness, watchdog, findings } = checkOf(values)?.data ?? {};
         const obstacles = Object.values(findings?.obstacles ?? {}).flatMap((note) => note ?? []);
         return [
+            !!needsWitness && { text: t('needsWitness'), tone: 'bad', blocks: true },
             !isManaged &&
                 !!watchdog && { text: t('noWatchdog', { reason: watchdog }), tone: 'bad', blocks: true },
             ...obstacles.map((note): FormNote => ({
