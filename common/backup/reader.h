@@ -51,7 +51,8 @@ ATL_MUST_CHECK enum atl_code atl_pbs_reader_get_index(struct atl_pbs_reader *rea
 
 struct atl_pbs_restore {
     const char *name; /* of a fixed or dynamic index */
-    /* Receives each chunk once. `data` is NULL for a chunk of zeros in a fixed index. */
+    /* Receives each chunk once. `data` is NULL for a chunk of zeros in a fixed index. NULL: only checks them.
+     */
     enum atl_code (*write)(void *context, uint64_t offset, const void *data, size_t size,
                            struct atl_error *err);
     /*

@@ -79,7 +79,8 @@ static enum atl_code write_chunk(struct restore_op *op, size_t position, const v
     if (data)
         atl_pbs_throttle_wait(&op->throttle, size, &op->transfer.failed, &op->transfer.failed);
     ATL_TRY(atl_pbs_transfer_check(&op->transfer, err));
-    ATL_TRY(restore->write(restore->context, atl_pbs_index_start(index, position), data, size, err));
+    if (restore->write != NULL)
+        ATL_TRY(restore->write(restore->context, atl_pbs_index_start(index, position), data, size, err));
     atl_pbs_transfer_count(&op->transfer, size, !data, fetched_bytes);
     if (restore->in_order)
         pass_turn(op);

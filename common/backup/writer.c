@@ -107,7 +107,8 @@ enum atl_code atl_pbs_backup_begin(struct atl_pbs_client *client, const struct a
         atl_pbs_backup_free(backup);
         return code;
     }
-    load_previous(backup, client);
+    if (!options->sends_all)
+        load_previous(backup, client);
     *ret_backup = backup;
     return ATL_OK;
 }

@@ -16,6 +16,7 @@ struct atl_pbs_backup_options {
     const char *master_pubkey;       /* PEM; may be NULL; used only with a key */
     uint64_t limit_bytes_per_second; /* of the data that is read, for the whole backup; 0: none */
     unsigned threads;                /* for each image or stream; 0: by the number of cores */
+    bool sends_all; /* ignores the previous snapshot, so that the server can replace damaged chunks */
 };
 
 struct atl_pbs_backup;

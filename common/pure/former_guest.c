@@ -51,6 +51,7 @@ struct atl_former_guest atl_former_guest_read(const char *line, struct atl_arena
                                      .name = find_value(params, count, "name"),
                                      .display_name = find_value(params, count, "display-name"),
                                      .pool = find_value(params, count, "pool"),
+                                     .owners = find_value(params, count, "owners"),
                                      .since = strtoll(find_value(params, count, "since") ?: "", NULL, 10),
                                      .time = strtoll(find_value(params, count, "time") ?: "", NULL, 10)};
     for (size_t i = 0; i < count; i++) {
@@ -68,6 +69,7 @@ char *atl_former_guest_write(const struct atl_former_guest *guest, struct atl_ar
                                       {"name", guest->name},
                                       {"display-name", guest->display_name},
                                       {"pool", guest->pool},
+                                      {"owners", guest->owners},
                                       {"since", atl_arena_format(arena, "%" PRId64, guest->since)},
                                       {"time", atl_arena_format(arena, "%" PRId64, guest->time)}};
     struct atl_param *params = atl_arena_array(arena, struct atl_param, ATL_COUNT(facts) + guest->jobs.count);
@@ -103,4 +105,63 @@ struct atl_list atl_former_guests_add(const struct atl_retired *record, struct a
 char *atl_former_guest_key(const struct atl_former_guest *guest, uint32_t vmid, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%" PRIu32 "-%.8s", vmid, guest->identity ?: guest->type ?: "any");
+}
+
+/* --- the rights on backups --- */
+
+static bool may_on(struct atl_subject *subject, const char *path, const char *privilege)
+{
+    return path != NULL && atl_subject_may(subject, path, 0, atl_priv_from_text(privilege));
+}
+
+enum atl_code atl_backup_owner_check(const struct atl_backup_owner *owner, struct atl_subject *subject,
+                                     bool is_restore, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *id = atl_arena_format(&arena, "/vms/%" PRIu32, owner->vmid);
+    const char *pool = owner->pool != NULL ? atl_arena_format(&arena, "/pool/%s", owner->pool) : NULL;
+    const struct atl_list users = atl_list_from_text(owner->users, &arena);
+    if (atl_list_has(&users, subject->user) &&
+        (is_restore || may_on(subject, id, "VM.Allocate") || may_on(subject, pool, "VM.Allocate")))
+        return ATL_OK;
+    ATL_TRY(atl_subject_need(subject, id, (const char *const[]){"VM.Backup", NULL}, err));
+    if (!owner->is_former || may_on(subject, pool, "VM.Backup") ||
+        (atl_subject_granted(subject, "/vms").propagate & atl_priv_from_text("VM.Backup")) != 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_DENIED, NULL,
+                    "Permission check failed (/vms, VM.Backup): the backup is of a former guest %" PRIu32,
+                    owner->vmid);
+}
+
+/* Lists the rules on the path of a guest, without those for the users in `known`. */
+static const char *describe_rules(const struct atl_acl *acl, uint32_t vmid, const char *known,
+                                  struct atl_arena *arena)
+{
+    const char *path = atl_arena_format(arena, "/vms/%" PRIu32, vmid);
+    const struct atl_list users = atl_list_from_text(known, arena);
+    const char *text = "";
+    for (size_t i = 0; i < acl->rule_count; i++) {
+        const struct atl_rule *rule = &acl->rules[i];
+        if (strcmp(rule->path, path) == 0 && !atl_list_has(&users, rule->subject))
+            text = atl_arena_format(arena, "%s%d:%s:%s ", text, (int)rule->kind, rule->subject, rule->role);
+    }
+    return text;
+}
+
+static const char *name_pool(const struct atl_acl *acl, uint32_t vmid, struct atl_arena *arena)
+{
+    const struct atl_pool *pool = atl_acl_pool_of(acl, false, atl_arena_format(arena, "%" PRIu32, vmid));
+    return pool != NULL ? pool->id : "";
+}
+
+bool atl_backup_owner_matches(const struct atl_backup_owner *owner, const struct atl_acl *acl, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *pool = owner->is_former ? (owner->pool ?: "") : name_pool(acl, owner->vmid, &arena);
+    if (strcmp(pool, name_pool(acl, vmid, &arena)) != 0)
+        return false;
+    if (owner->is_former) /* its rules are gone, so its recorded owners stand for them */
+        return describe_rules(acl, vmid, owner->users, &arena)[0] == '\0';
+    return strcmp(describe_rules(acl, vmid, NULL, &arena), describe_rules(acl, owner->vmid, NULL, &arena)) ==
+           0;
 }

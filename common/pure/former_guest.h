@@ -40,4 +40,24 @@ struct atl_list atl_former_guests_add(const struct atl_retired *record, struct a
 /* Returns "104-3fa2c9ab", or "104-qemu" without an identity. */
 char *atl_former_guest_key(const struct atl_former_guest *guest, uint32_t vmid, struct atl_arena *arena);
 
+/* The guest of a backup, as far as the rights on the backup depend on it. */
+struct atl_backup_owner {
+    uint32_t vmid;     /* 0: the backup names no guest */
+    bool is_former;    /* the guest no longer has the id, so the rights on the id do not count */
+    const char *pool;  /* of a former guest; may be NULL */
+    const char *users; /* the recorded owners, separated by commas; may be NULL */
+};
+
+/*
+ * Checks the right on a backup for a subject without Datastore.Allocate on its storage. is_restore: the
+ * subject is restoring the backup under its own id, and the caller checks the right to do that. Errors:
+ * ATL_E_DENIED.
+ */
+ATL_MUST_CHECK enum atl_code atl_backup_owner_check(const struct atl_backup_owner *owner,
+                                                    struct atl_subject *subject, bool is_restore,
+                                                    struct atl_error *err);
+
+/* True if the guest of the backup and the guest `vmid` are in the same pool and have the same permissions. */
+bool atl_backup_owner_matches(const struct atl_backup_owner *owner, const struct atl_acl *acl, uint32_t vmid);
+
 #endif

@@ -6,6 +6,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "backup/listing.h"
 #include "backup/server.h"
 #include "core/secrets.h"
 #include "drivers/esxi_client.h"
@@ -394,6 +395,8 @@ void storage_rpc_update(struct storage_agent *agent, struct atl_request *request
         job->code = is_server(storage->type_name) || is_esxi(storage->type_name)
                         ? check_server_change(job, storage, update)
                         : check_folders(job, storage->type_name, storage, update->config, update->delete_);
+    if (job->code == ATL_OK && storage != NULL)
+        job->code = storage_check_backup_jobs(job, storage, update);
     if (job->code == ATL_OK && storage != NULL && is_plugin_with_password(job, storage))
         job->code = check_server_change(job, storage, update);
     if (job->code == ATL_OK && storage != NULL && is_server(storage->type_name)) {

@@ -45,7 +45,7 @@ def time_tool(site: Site, tool: str, bucket: str) -> float:
     if tool == "rclone":
         return time_copy(site, bucket, lambda: copy_with_rclone(site, bucket))
     site.create(bucket, bucket, **({"lock_mode": "compliance", "lock_days": "1"} if tool == "locked" else {}))
-    site.rest.post(site.path("main", "s3-sync"), id=bucket, remote=bucket)
+    site.rest.post(site.path("main", "s3-sync"), id=bucket, remote=bucket, **{"encrypted-only": 0})
     return time_copy(site, bucket, lambda: site.env.atoll("datastore", "sync", "run", "main", bucket, timeout=600))
 
 

@@ -37,6 +37,17 @@ class TwoNodes(TestbedCase):
         self.assertIn(("unknown", "dumps", "n2"), [(row["state"], row["storage"], row["node"]) for row in rows])
         self.assertEqual((rows[-1]["name"], rows[-1]["backups"]), ("far", 1))
 
+    def test_a_named_guest_is_backed_up_on_its_node(self) -> None:
+        self.rest(2).post("/storage", storage="near", type="dir", path="/srv/near", content="backup,images")
+        wait_for_api("the storage", 30, lambda: self.rest(1).get("/storage/near"))
+        self.task(2, "qemu", vmid=110, memory=64, scsi0="near:0.004")
+        self.assertIn("has moved to node n2", self.back_up(1, 110, "near"))
+        self.assertEqual(len(self.volumes(2, "near", content="backup", vmid=110)), 1)
+        # Some clients send one request to all nodes at once.
+        for upid in [self.rest(1).post(f"/nodes/n{node}/vzdump", vmid=110, storage="near") for node in (1, 2)]:
+            finish_task(self.rest(1), upid)
+        self.assertEqual(len(self.volumes(2, "near", content="backup", vmid=110)), 3)
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

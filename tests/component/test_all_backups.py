@@ -146,7 +146,7 @@ class AllBackups(NodeCase):
         time.sleep(1)
         self.make_vm(400, "bens", "dumps", pool="ben")
         self.expect(400, ("bens", "present", 1), rest=ben)
-        self.expect(400, rest=ann)
+        self.expect(400, ("anns", "deleted", 1), rest=ann)
         self.delete(400)
         self.expect(400, ("bens", "deleted", 1), rest=ben)
         self.rest.put("/access/acl", path="/pool/ann", users="ben@pve", roles="PVEVMAdmin")

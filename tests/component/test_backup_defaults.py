@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """With the default settings, backups, pruning and restores lose no data and show none to another tenant."""
 import os
+import re
 import time
 import unittest
 from typing import Any
@@ -8,7 +9,10 @@ from typing import Any
 import support_path  # noqa: F401
 from support.cases import NodeCase, finish_task
 from support.deploy import guests
-from support.rest import TaskError
+from support.rest import Rest, TaskError, warnings_of
+from support.wait import wait_for
+
+IN_PLACE = {"force": 1, "in-place": 1}
 
 
 class BackupDefaults(NodeCase):
@@ -19,8 +23,9 @@ class BackupDefaults(NodeCase):
         super().setUpClass()
         cls.env.set_up_storage()
         cls.state = str(cls.env.node.state_dir)
-        for name, content in (("dumps", "backup"), ("disks", "images,rootdir")):
-            cls.rest.post("/storage", storage=name, type="dir", path=f"{cls.state}/{name}", content=content)
+        cls.shell("mkdir -p /srv/disks; mount -t tmpfs -o size=1g,mode=755 none /srv/disks")  # the bin needs free space
+        cls.rest.post("/storage", storage="disks", type="dir", path="/srv/disks", content="images,rootdir")
+        cls.rest.post("/storage", storage="dumps", type="dir", path=f"{cls.state}/dumps", content="backup")
         cls.atoll("datastore", "create", "vault", f"{cls.state}/vault", "--storage", "vault")
 
     def make_container(self, vmid: int, **settings: Any) -> None:
@@ -59,6 +64,14 @@ class BackupDefaults(NodeCase):
         chunk = self.shell(f"ls -S $(find {self.state}/vault/.chunks -type f -newer {self.state}/moment)").split()[0]
         self.shell(f"dd if=/dev/zero of={chunk} bs=16 seek=300 count=1 conv=notrunc status=none")
         return volid
+
+    def add_tenant(self, name: str) -> Rest:
+        self.rest.post("/pools", poolid=name)
+        return self.client(f"{name}@pve", (f"/pool/{name}", "PVEVMAdmin"), (f"/pool/{name}", "PVEPoolUser"),
+                           *((f"/storage/{storage}", "PVEDatastoreUser") for storage in ("dumps", "disks", "vault")))
+
+    def wait_for_unlock(self, kind: str, vmid: int) -> None:
+        wait_for("the task", 60, lambda: "lock" not in self.config(kind, vmid))
 
     def test_a_backup_has_each_volume_without_backup_0(self) -> None:
         self.make_container(100, mp0="disks:0,mp=/srv", mp1="disks:0,mp=/cache,backup=0")
@@ -102,6 +115,147 @@ class BackupDefaults(NodeCase):
         time.sleep(1)
         finish_task(self.rest, self.rest.post("/cluster/backup-info/guests/110/restore"))
         self.assertEqual(self.config("qemu", 110)["description"].strip(), "good")
+
+    def test_the_next_guest_with_an_id_does_not_open_the_old_backups(self) -> None:
+        ann, ben = self.add_tenant("ann"), self.add_tenant("ben")
+        self.make_container(120, pool="ann")
+        old = {storage: self.save(120, storage) for storage in ("dumps", "vault")}
+        self.delete("lxc", 120)
+        time.sleep(1)
+        self.make_container(120, pool="ben")
+        for storage, volid in old.items():
+            own, content = self.save(120, storage), self.env.path("storage", storage, "content")
+            prune = self.env.path("storage", storage, "prunebackups")
+            self.assertEqual([[row["volid"] for row in rest.get(path, vmid=120)] for rest in (ann, ben)
+                              for path in (content, prune)], [[volid], [volid], [own], [own]])
+            item = self.env.path("storage", storage, "content", volid)
+            for call, path, params in (
+                    (ben.get, item, {}), (ben.put, item, {"notes": "mine"}), (ben.delete, item, {}),
+                    (ben.get, self.env.path("vzdump/extractconfig"), {"volume": volid}),
+                    (ben.get, self.env.path("storage", storage, "file-restore/list"), {"volume": volid, "filepath": "/"}),
+                    (ben.post, self.env.path("lxc"), {"vmid": 121, "ostemplate": volid, "restore": 1, "pool": "ben"})):
+                self.refused(403, "former guest 120", call, path, **params)
+            self.assertIn("rootfs", ann.get(self.env.path("vzdump/extractconfig"), volume=volid))
+            finish_task(self.rest, ben.delete(self.env.path("storage", storage, "content", own)))
+        self.refused(400, "ostemplate", ben.post, self.env.path("lxc"), vmid=121, pool="ben",
+                     ostemplate=old["dumps"], rootfs="disks:0", unprivileged=1, ostype="unmanaged")
+        self.delete("lxc", 120)
+        wait_for("the record", 10, lambda: not ben.get(self.env.path("storage/dumps/content"), vmid=120))
+        self.assertEqual(len(ann.get(self.env.path("storage/dumps/content"), vmid=120)), 1)
+
+    def test_a_restore_over_the_guest_of_another_tenant_is_refused(self) -> None:
+        for pool in ("left", "right"):
+            self.rest.post("/pools", poolid=pool)
+        for make, first in ((self.make_vm, 130), (self.make_container, 135)):
+            for offset, pool in enumerate(("left", "left", "right")):
+                make(first + offset, pool=pool)
+            volid = self.save(first, "dumps")
+            self.restore(first + 1, volid, force=1)
+            self.refused(400, "give other-guest", self.restore, first + 2, volid, force=1)
+            self.restore(first + 2, volid, force=1, **{"other-guest": 1})
+
+    def test_a_prune_of_former_guests_takes_only_those_that_this_cluster_has_deleted(self) -> None:
+        self.make_vm(140)
+        own = self.path_of(self.save(140, "dumps"))
+        foreign = own.replace("-140-", "-141-")
+        self.shell(f"cp {own} {foreign}; printf {'ab' * 16} >{foreign}.identity")
+        self.delete("qemu", 140)
+        wait_for("the record", 10, lambda: self.rest.get(self.env.path("storage/dumps/content"), vmid=140)[0].get("former"))
+        for vmid in (140, 141):
+            finish_task(self.rest, self.rest.delete(self.env.path("storage/dumps/prunebackups"), former=1, vmid=vmid))
+        self.assertEqual(self.shell(f"ls {self.state}/dumps/dump/*-14[01]-*").split(), [foreign, foreign + ".identity"])
+
+    def test_a_restore_notices_a_changed_byte_of_an_archive(self) -> None:
+        self.make_vm(150)
+        self.make_container(151)
+        self.shell(f"printf balance=1000 | dd of={self.volume_of('qemu', 150, 'scsi0')} conv=notrunc status=none; "
+                   f"cd {self.volume_of('lxc', 151, 'rootfs')}; echo balance=1000 >account; chown --reference=. account")
+        for kind, vmid in (("qemu", 150), ("lxc", 151)):
+            volid, before = self.save(vmid, "dumps"), self.config(kind, vmid)
+            folder, name = os.path.split(self.path_of(volid))
+            self.shell(f"cd {folder}; sha256sum --check {name}.sha256; sed -i s/balance=1000/balance=9000/ {name}")
+            self.assertRaisesRegex(TaskError, "is damaged", self.restore, vmid, volid, force=1)
+            self.assertEqual(self.config(kind, vmid), before)
+
+    def test_a_backup_with_read_all_replaces_a_damaged_chunk(self) -> None:
+        self.make_vm(155)
+        self.make_container(157)
+        for kind, vmid, file in (("qemu", 155, self.volume_of("qemu", 155, "scsi0")),
+                                 ("lxc", 157, self.volume_of("lxc", 157, "rootfs") + "/data")):
+            self.save_and_damage(kind, vmid, file)
+            self.restore(vmid + 1, self.save(vmid, "vault", **{"read-all": 1}))
+
+    def test_a_store_verifies_weekly_unless_it_is_told_not_to(self) -> None:
+        store = self.env.path("backup-stores/vault")
+        self.assertEqual(self.rest.get(store)["verify-schedule"], "weekly")
+        self.rest.put(store, **{"verify-schedule": "never"})
+        self.addCleanup(self.rest.put, store, delete="verify-schedule")
+        self.assertEqual(self.rest.get(store)["verify-schedule"], "never")
+
+    def test_a_pool_includes_its_subpools(self) -> None:
+        for vmid, pool in enumerate(("shop", "shop/db", "shopping"), 160):
+            self.rest.post("/pools", poolid=pool)
+            self.make_vm(vmid, pool=pool)
+        self.task("vzdump", pool="shop", storage="dumps")
+        self.assertEqual([len(self.volumes("dumps", vmid=vmid)) for vmid in (160, 161, 162)], [1, 1, 0])
+
+    def test_a_restore_in_place_from_a_damaged_backup_changes_nothing(self) -> None:
+        self.make_vm(170, tags="old")
+        self.make_container(171, tags="old")
+        files = {170: self.volume_of("qemu", 170, "scsi0"), 171: self.volume_of("lxc", 171, "rootfs") + "/data"}
+        for kind, vmid in (("qemu", 170), ("lxc", 171)):
+            volid = self.save_and_damage(kind, vmid, files[vmid])
+            self.shell(f"head -c 8388608 /dev/urandom | dd of={files[vmid]} conv=notrunc status=none")
+            before = self.config(kind, vmid), self.shell(f"sha256sum {files[vmid]}")
+            self.assertRaisesRegex(TaskError, "vault:backup", self.restore, vmid, volid, tags="new", **IN_PLACE)
+            self.assertEqual((self.config(kind, vmid), self.shell(f"sha256sum {files[vmid]}")), before)
+
+    def test_a_copy_beside_its_original_gets_no_traffic_of_it(self) -> None:
+        self.make_container(180, net0="name=eth0,bridge=vmbr0,ip=192.0.2.7/24")
+        self.make_vm(185, net0="virtio,bridge=vmbr0", ipconfig0="ip=192.0.2.8/24")
+        for kind, vmid, source in (("lxc", 180, {"restore": 1}), ("qemu", 185, {})):
+            original, volid = self.config(kind, vmid)["net0"], self.save(vmid, "dumps")
+            [mac] = re.findall(r"(?:\w\w:){5}\w\w", original)
+            source = {**source, "ostemplate" if kind == "lxc" else "archive": volid}
+            self.assertIn(f"guest {vmid} has the address",
+                          warnings_of(self.rest, "POST", self.env.path(kind), vmid=vmid + 1, **source))
+            self.wait_for_unlock(kind, vmid + 1)
+            self.assertIn(f"guest {vmid} has the address", self.task(f"{kind}/{vmid}/clone", newid=vmid + 2, full=1))
+            for copy in (vmid + 1, vmid + 2):
+                self.assertNotIn(mac, self.config(kind, copy)["net0"])
+                self.assertIn("link_down=1", self.config(kind, copy)["net0"])
+            self.restore(vmid + 3, volid, unique=0)
+            self.restore(vmid, volid, force=1)
+            self.assertEqual([self.config(kind, one)["net0"] for one in (vmid, vmid + 3)], [original, original])
+
+    def test_a_guest_from_the_bin_does_not_take_an_address_back(self) -> None:
+        self.rest.put("/cluster/options", bin=3)
+        self.addCleanup(self.rest.put, "/cluster/options", bin=0)
+        self.make_container(190, net0="name=eth0,bridge=vmbr0,ip=192.0.2.9/24")
+        finish_task(self.rest, self.rest.delete(self.env.path("lxc", 190)))
+        self.make_container(191, net0="name=eth0,bridge=vmbr0,ip=192.0.2.9/25")
+        self.assertIn("guest 191 has the address", finish_task(self.rest, self.rest.post(
+            "/cluster/backup-info/guests/190/restore")))
+        self.assertIn("link_down=1", self.config("lxc", 190)["net0"])
+
+    def test_each_volume_returns_to_its_storage(self) -> None:
+        self.rest.post("/storage", storage="second", type="dir", path=f"{self.state}/second", content="rootdir")
+        self.make_container(200, mp0="second:0,mp=/srv")
+        volid = self.save(200, "dumps")
+        self.restore(201, volid)
+        self.rest.put("/storage/second", disable=1)
+        self.addCleanup(self.rest.put, "/storage/second", disable=0)
+        self.restore(202, volid)
+        self.assertEqual([self.config("lxc", vmid)[key].split(":")[0] for vmid in (201, 202) for key in ("rootfs", "mp0")],
+                         ["disks", "second", "disks", "local"])
+
+    def test_a_job_keeps_its_storage_and_the_store_below_it(self) -> None:
+        for storage in ("dumps", "vault"):
+            self.rest.post("/cluster/backup", id=f"to-{storage}", all=1, schedule="yearly", storage=storage)
+            self.addCleanup(self.rest.delete, f"/cluster/backup/to-{storage}")
+        self.refused(400, "job 'to-dumps'", self.rest.put, "/storage/dumps", content="iso")
+        self.rest.put("/storage/dumps", content="iso,backup")
+        self.refused(500, "job 'to-vault'", self.rest.delete, self.env.path("backup-stores/vault"))
 
 
 if __name__ == "__main__":

@@ -430,7 +430,8 @@ class BackupJobs(unittest.TestCase):
         self.shell("mkdir out; touch out/vzdump-qemu-100-2020_01_01-00_00_00.vma;"
                    "vzdump 100 101 -dumpdir $PWD/out --prune-backups keep-last=1")
         self.assertEqual(sorted(file.name[:15] + file.suffix for file in (self.folder / "out").iterdir()),
-                         [f"vzdump-qemu-{vmid}.{suffix}" for vmid in (100, 101) for suffix in ("identity", "log", "vma")])
+                         [f"vzdump-qemu-{vmid}.{suffix}" for vmid in (100, 101)
+                          for suffix in ("identity", "log", "sha256", "vma")])
         self.shell("qmrestore out/*-101-*.vma 201; vzdump 100 --stdout --compress zstd | qmrestore - 200")
         self.shell(f"pct restore 202 - --storage local < <(vzdump {CONTAINER} --stdout --compress gzip)")
         for kind, vmid, key, name in (("qemu", 200, "name", "vm100"), ("qemu", 201, "name", "vm101"),

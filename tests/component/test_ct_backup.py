@@ -330,7 +330,7 @@ class RoundTrips(Case):
         answer = json.loads(rest.raw("POST", LXC, json.dumps({"vmid": 106, "ostemplate": volid, "restore": 1}),
                                      {"Content-Type": "application/json"})[3])
         self.ok(answer["data"])
-        self.assertIn("net0: another guest has the MAC address", str(answer["warnings"]))
+        self.assertIn("net0: guest 104 has the MAC address", str(answer["warnings"]))
 
 
 class Incremental(Case):
@@ -576,7 +576,7 @@ class Live(Case):
         self.ok(rest.post(f"{LXC}/145/status/start"))
         self.assertTrue((root_of(145) / "last").read_bytes() == data)
 
-    def test_a_failed_live_restore_kills_the_container_and_brings_back_the_old_one(self) -> None:
+    def test_a_failed_live_restore_kills_the_container_and_keeps_what_it_has_written(self) -> None:
         self.create(142, hostname="saved")
         for name in ("a", "z"):
             (root_of(142) / name).write_bytes(os.urandom(6 << 20))
@@ -587,15 +587,20 @@ class Live(Case):
         self.ok(rest.post(f"{LXC}/142/snapshot", snapname="kept"))
         before = (rest.get(f"{LXC}/142/config"), rest.get(f"{LXC}/142/snapshot"), volumes(142))
 
-        def assert_old() -> None:
+        def assert_old(written: bytes = b"") -> None:
             wait_until_idle()
             self.assertEqual(rest.get(f"{LXC}/142/status/current")["status"], "stopped")
+            image = top / "local/images" / rest.get(f"{LXC}/142/config")["unused0"].removeprefix("local:")
+            self.assertTrue(written in image.read_bytes())
+            rest.put(f"{LXC}/142/config", delete="unused0")
             self.assertEqual((rest.get(f"{LXC}/142/config"), rest.get(f"{LXC}/142/snapshot"), volumes(142)), before)
 
         self.start_live(142, volid, force=1)
         self.assertEqual(rest.get(f"{LXC}/142/config")["hostname"], "saved")
+        subprocess.run(["nsenter", "-a", "-t", str(rest.get(f"{LXC}/142/status/current")["pid"]),
+                        "/bin/sh", "-c", "echo order-4711 >/orders; sync /orders"], check=True)
         self.stop_tasks()
-        assert_old()
+        assert_old(b"order-4711")
         for point in ("ct-restore-starting", "ct-restore-filling"):
             arm(point)
             self.fails("interrupted", self.start_restore(142, volid, force=1, **self.SLOW))
@@ -612,6 +617,13 @@ class Live(Case):
         select.select([worker], [], [], 60)
         self.assertRaises(PermissionError, waiting.read_bytes)  # not zeros
         node.spawn("compute-agent", "--driver", "fake")
+        wait_for_api("the repair", 120, lambda: rest.get(f"{LXC}/143/config").get("unfinished-restore") == volid)
+        wait_for_api("the end of the repair", 120, lambda: not rest.get(TASKS, source="active"))
+        self.fails("is unfinished", rest.post(f"{LXC}/143/status/start", skiplock=1))
+        written = rest.get(f"{LXC}/143/config")["rootfs"].split(",")[0]
+        self.ok(self.start_restore(143, volid, force=1, **{"in-place": 1}))
+        self.assertEqual(rest.get(f"{LXC}/143/config")["unused0"], written)
+        self.destroy(143)
         self.assert_gone(143)
 
         for chunk in glob.glob(f"{top}/server/test/.chunks/*/*"):
@@ -619,7 +631,8 @@ class Live(Case):
                 self.addCleanup(os.rename, chunk + ".away", chunk)
                 os.rename(chunk, chunk + ".away")
         self.fails("cannot read chunk", self.start_restore(143, volid, **{"live-restore": 1}))
-        self.assert_gone(143)
+        self.assertEqual(rest.get(f"{LXC}/143/config")["unfinished-restore"], volid)
+        self.destroy(143)
 
 
 class Devices(Case):

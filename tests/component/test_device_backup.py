@@ -13,7 +13,8 @@ from test_vm_backup import MIB, VmCase
 
 SIZE = 16 * MIB
 VM = {"memory": 64, "scsihw": "virtio-scsi-single", "vga": "none"}
-LIVE = {"live-restore": 1, "force": 1}
+OVERLAY = {"keep-writes": 0}  # otherwise a VM on devices starts after its restore
+LIVE = {"live-restore": 1, "force": 1, **OVERLAY}
 ROOT_DISK = "the scratch space is on the node's root disk"
 
 
@@ -123,7 +124,7 @@ class Devices(VmCase):
         archives = [self.make_backup(120, "files"), self.make_backup(121, "plain")]
         for vmid, (storage, archive) in enumerate((("thin", archives[0]), ("thick", archives[0]), ("rbd", archives[1])), 122):
             with self.subTest(storage=storage):
-                upid, worker = self.hold_live_restore(vmid, archive, storage=storage)
+                upid, worker = self.hold_live_restore(vmid, archive, storage=storage, **OVERLAY)
                 self.assertEqual(self.status(vmid), "running")
                 for command in ("write -P 7 8k 4k", "write -z 128k 128k", "write -P 8 6M 64k"):
                     self.qemu_io(vmid, command)
@@ -150,7 +151,7 @@ class Devices(VmCase):
     def test_a_guest_boots_during_a_live_restore(self) -> None:
         self.env.make_vm(140, start=False)
         self.back_up(140, "plain")
-        upid, worker = self.hold_live_restore(141, self.backups("plain", 140)[-1], storage="thin")
+        upid, worker = self.hold_live_restore(141, self.backups("plain", 140)[-1], storage="thin", **OVERLAY)
         self.addCleanup(self.do, "qemu", 141, "status", "stop")
         self.shell("echo kept > /mark; sync", 141)
         self.shell("while :; do date > /load; sync; done", 141, waits=False)

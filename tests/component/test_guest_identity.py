@@ -90,7 +90,7 @@ class Life(IdentityCase):
         own = self.identity("qemu", 401)
         self.shell(f"echo vm-restore-pulling >{self.env.node.state_dir}/compute-agent/crash-at")
         self.assertRaises(TaskError, self.restore, "qemu", 401, self.volumes("local", vmid=400)[0], force=1,
-                          **{"live-restore": 1})
+                          **{"live-restore": 1, "keep-writes": 0})
         wait_for("the repair", 60, lambda: "lock" not in self.config("qemu", 401))
         self.assertEqual(self.identity("qemu", 401), own)
 
@@ -125,9 +125,9 @@ class Backups(IdentityCase):
     def prune(self, rest: Rest, storage: str, **params: Any) -> None:
         finish_task(rest, rest.delete(self.env.path("storage", storage, "prunebackups"), **params))
 
-    def overwrite(self, vmid: int, backup: str) -> str:
+    def overwrite(self, vmid: int, backup: str, **params: Any) -> str:
         """Returns the warnings of the restore."""
-        warnings = warnings_of(self.rest, "POST", self.env.path("qemu"), vmid=vmid, archive=backup, force=1)
+        warnings = warnings_of(self.rest, "POST", self.env.path("qemu"), vmid=vmid, archive=backup, force=1, **params)
         wait_for("the restore", 60, lambda: not self.rest.get(self.env.path("tasks"), source="active", vmid=vmid))
         return warnings
 
@@ -148,24 +148,27 @@ class Backups(IdentityCase):
         tenant = self.client(f"t{vmid}@pve", (f"/vms/{vmid}", "PVEVMAdmin"), (f"/storage/{storage}", "PVEDatastoreUser"))
         self.prune(tenant, storage, vmid=vmid, **{"prune-backups": "keep-last=1"})
         self.refused(403, "Datastore.Allocate", self.prune, tenant, storage, vmid=vmid, former=1)
-        self.prune(self.rest, storage, former=1, **{"prune-backups": "keep-last=2"})
-        self.assertEqual(self.former(storage, vmid), [True, True, False])
-
-        old, _, own = self.volumes(storage, content="backup", vmid=vmid)
-        self.assertEqual(self.restore("qemu", vmid + 1, old), first)
         self.prune(self.rest, storage, former=1)
-        self.assertEqual(self.former(storage, vmid), [True, True, False], "a guest has that identity again")
+        self.assertEqual(self.former(storage, vmid), [True, True, True, False], "no deletion is recorded")
+
+        old, *_, own = self.volumes(storage, content="backup", vmid=vmid)
+        self.assertEqual(self.restore("qemu", vmid + 1, old), first)
         self.delete("qemu", vmid + 1)
         self.assertEqual(self.overwrite(vmid, own), "")
-        self.assertIn("the backup is of another guest", self.overwrite(vmid, old))
-        self.assertEqual((self.identity("qemu", vmid), self.former(storage, vmid)), (first, [False, False, True]))
+        self.refused(400, "give other-guest", self.restore, "qemu", vmid, old, force=1)
+        self.assertIn("the backup is of another guest", self.overwrite(vmid, old, **{"other-guest": 1}))
+        self.assertEqual((self.identity("qemu", vmid), self.former(storage, vmid)), (first, [False, False, False, True]))
         self.back_up(vmid, storage)
 
     def test_archives(self) -> None:
         self.check_reused_id("local", 100)
+        self.delete("qemu", 100)
+        wait_for("the record", 30, lambda: self.former("local", 100).count(True) == 4)
+        self.prune(self.rest, "local", former=1, **{"prune-backups": "keep-last=2"})
+        self.assertEqual(self.former("local", 100), [True, False, True])
         self.atoll("storage", "backup", "prune", "local", "--former", "1")
-        self.assertEqual(self.former("local", 100), [False] * 3)
-        self.assertEqual(self.shell(f"ls {self.env.node.state_dir}/local/dump | grep -c 'qemu-100-.*identity'"), "3\n")
+        self.assertEqual(self.former("local", 100), [False])
+        self.assertEqual(self.shell(f"ls {self.env.node.state_dir}/local/dump | grep -c 'qemu-100-.*identity'"), "1\n")
 
     def test_a_store_also_keeps_them_apart_by_itself(self) -> None:
         self.atoll("datastore", "create", "vault", os.path.join(self.env.node.state_dir, "vault"), "--storage", "vault")

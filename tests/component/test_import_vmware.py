@@ -343,7 +343,7 @@ class Host(ImportCase):
     def test_the_guest_runs_while_its_disks_arrive(self) -> None:
         upid, released = self.begin_stalled(scsihw="virtio-scsi-pci", **{"live-restore": 1})
         wait_for_api("the guest to run", 60, lambda: self.rest.get(self.path("qemu"))[0]["status"] == "running")
-        self.assertEqual(self.config()["lock"], "create")
+        self.assertEqual(self.config()["lock"], "restore")
         self.env.wait_restarted(self.env.kill("storage-agent", "compute-agent"), 60)
         released.set()
         wait_for_api("compute-agent", 60, self.config)
@@ -368,12 +368,21 @@ class Host(ImportCase):
         self.do("qemu", 100, "status", "stop", skiplock=1)  # its disk is incomplete
         with self.assertRaisesRegex(TaskError, "not running"):
             self.rest.wait(upid)
+        self.assert_kept_and_delete()
+
+    def assert_kept_and_delete(self) -> None:
+        wait_for_api("the tasks", 60, lambda: not self.rest.get(self.path("tasks"), source="active"))
+        self.assertEqual((self.config()["lock"], self.config()["unfinished-restore"]), ("restore", "the ESXi host"))
+        self.assertTrue(list((self.local / "images" / "100").glob("*.qcow2")))
+        self.rest.wait(self.rest.delete(self.path("qemu", 100), force=1, **{"for-good": 1}))
         self.assert_nothing_is_left()
 
-    def test_an_interrupted_import_leaves_nothing(self) -> None:
+    def test_an_interrupted_import_leaves_only_a_vm_that_has_run(self) -> None:
         for live, ending in ((0, "kill"), (0, "stop"), (1, "kill"), (1, "stop"), (1, "lock")):
             with self.subTest(live=live, ending=ending):
                 upid, released = self.begin_stalled(freeze=1, **{"live-restore": live})
+                if live:
+                    wait_for_api("the guest to run", 60, lambda: self.env.qemu_pids() and "copying from" in self.log(upid))
                 if ending == "kill":
                     (worker,) = self.env.run("pgrep", "-f", f"[-]-task .*{upid[:upid.index(':qmcreate')]}").stdout.split()
                     self.env.run("kill", "-KILL", worker)
@@ -384,7 +393,7 @@ class Host(ImportCase):
                     released.set()
                 with self.assertRaisesRegex(TaskError, "is locked" if ending == "lock" else ""):
                     self.rest.wait(upid)
-                self.assert_nothing_is_left()
+                (self.assert_kept_and_delete if live else self.assert_nothing_is_left)()
                 self.assertEqual(self.esxi.sessions, set())
                 released.set()
 

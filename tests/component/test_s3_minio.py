@@ -13,7 +13,7 @@ from support import s3, s3_cases
 from support.backup_store import pbswire
 from support.browser import Browser
 from support.node import NodeEnv
-from support.rest import ADMIN
+from support.rest import ADMIN, warnings_of
 from support.s3_cases import DAY, chunk_key, disk_of
 from support.wait import wait_for
 
@@ -54,6 +54,21 @@ class Minio(s3_cases.ProviderCases):
         status = home.rest.get(home.env.path("lxc", 300, "status", "current"))
         self.assertEqual((status["name"], status["status"]), ("newer", "running"))
         self.assertNotIn("group", home.rest.get("/cluster/recovery/shop/report")["guests"][0])
+
+    def test_a_job_sends_no_plain_snapshot_and_its_creation_offers_a_key(self) -> None:
+        site, jobs = self.site, self.site.path("shy-disk", "s3-sync")
+        site.pair("shy")
+        site.rest.put(site.path("shy-disk", "sync", "copy"), delete="encrypted-only")
+        site.task("shy-disk", "connect", storage="shy")
+        site.do("qemu", vmid=700, memory=64)
+        site.do("vzdump", vmid=700, storage="shy")
+        with self.fails("1 snapshots failed"):
+            site.sync("shy")
+        self.assertNotIn("/vm/", str(self.provider.api.list_objects_v2(Bucket="shy").get("Contents")))
+        self.assertIn("--encryption-key autogen", warnings_of(site.rest, "POST", jobs, id="warned", remote="shy"))
+        self.assertIn("has a new key", warnings_of(site.rest, "POST", jobs, id="keyed", remote="shy", setup=1))
+        site.do("vzdump", vmid=700, storage="shy", **{"prune-backups": "keep-last=1"})
+        self.assertIn("copied 1 snapshots", site.task("shy-disk", "sync", "keyed", "run"))
 
     def test_requests_run_in_parallel_and_within_their_limits(self) -> None:
         site, relay = self.site, self.add_relay("busy")
@@ -179,6 +194,7 @@ class Minio(s3_cases.ProviderCases):
         page.press("Copy to S3")
         page.choose("[name=remote]", "paged")
         add("s3-job", {"id": "copy"})
+        site.rest.put(site.path("paged-disk", "sync", "copy"), **{"encrypted-only": 0})
         site.sync("paged")
         page.go(f"{place}?store=paged")
         page.find("th", "Locked until")

@@ -450,7 +450,8 @@ class VmBackup(VmCase):
             for drive in ("scsi0", "sata0", "efidisk0"):
                 self.assert_same(self.disk(160, drive), self.disk(161, drive))
         before = (self.config(161), self.volumes(161))
-        self.kill_at("vm-restore-pulling", "qemu", vmid=161, archive=self.backups("files", 160)[-1], **live)
+        self.kill_at("vm-restore-pulling", "qemu", vmid=161, archive=self.backups("files", 160)[-1], **live,
+                     **{"keep-writes": 0})
         self.assertEqual((self.config(161), self.volumes(161)), before)
         wait_for("the guest to stop", 60, lambda: self.status(161) == "stopped")
         self.back_up(160, "files", compress="zstd")

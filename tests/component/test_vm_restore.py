@@ -16,7 +16,7 @@ VM = {"memory": 64, "scsihw": "virtio-scsi-single", "vga": "none"}
 DISK = "local:0.03125"
 CHUNK = 4 * MIB
 IN_PLACE = {"force": 1, "in-place": 1}
-KEEP = {"live-restore": 1, "keep-writes": 1}
+KEEP = {"live-restore": 1}
 
 
 def fetched(log: str) -> list[int]:
@@ -183,7 +183,7 @@ class Restores(VmCase):
         self.assertEqual(self.config(151)["tags"], "kept")
         self.fails("already exists", "qemu", vmid=151, archive=other, **KEEP)
         for index, end in enumerate(("kill", "stop", "server")):
-            upid, worker = self.hold_live_restore(**request, bwlimit=1, **{"keep-writes": 1})
+            upid, worker = self.hold_live_restore(**request, bwlimit=1)
             for command in (f"-P {2 + index} {20 + index}M 4k", f"-z -u {24 + index}M 128k"):
                 self.qemu_io(151, "write " + command)
                 self.write(150, "scsi0", command)
@@ -212,7 +212,7 @@ class Restores(VmCase):
         self.do("qemu", vmid=162, scsi0=DISK, onboot=1, **VM)
         archive, snapshot, spare = self.save(160, "files"), self.save(162, "plain"), self.save(162, "files")
         self.assert_deletes(160)
-        self.hold_live_restore(161, archive, bwlimit=1, **{"keep-writes": 1})
+        self.hold_live_restore(161, archive, bwlimit=1)
         self.shell("echo kept > /mark; sync", 161)
         (self.top / "compute-agent" / "crash-at").write_text("vm-restore-moving hold\n")
         self.env.rest.post(self.env.path("qemu"), vmid=162, archive=snapshot, **IN_PLACE)

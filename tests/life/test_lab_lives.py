@@ -220,7 +220,7 @@ def check_scratch(site: Site, kind: str) -> None:
     check_task("vzdump", vmid=500, storage="archives")
     archive = rest.get("/nodes/l1/storage/archives/content", vmid=500)[0]["volid"]
     site.shell(1, "set -e; qm stop 500; qm destroy 500")
-    check_task("qemu", vmid=500, archive=archive, storage="two", **{"live-restore": 1})
+    check_task("qemu", vmid=500, archive=archive, storage="two", **{"live-restore": 1, "keep-writes": 0})
     site.shell(1, f"set -e; qm stop 500; qm destroy 500; pvesm free {archive}; zfs set quota=none tank/two")
 
 

@@ -63,7 +63,8 @@ class Site:
         self.provider.api.create_bucket(Bucket=name, **({"ObjectLockEnabledForBucket": True} if "lock_mode" in params else {}))
         self.create(f"{name}-disk")
         self.create(name, name, **params)
-        self.env.atoll("datastore", "s3-sync", "create", f"{name}-disk", "--id", "copy", "--remote", name)
+        self.env.atoll("datastore", "s3-sync", "create", f"{name}-disk", "--id", "copy", "--remote", name,
+                       "--encrypted-only", "0")
         return self.client(f"{name}-disk")
 
     def sync(self, name: str) -> str:
@@ -300,7 +301,7 @@ class ProviderCases(unittest.TestCase):
         with self.fails("another store, on host"):
             site.task("locked", "gc")
         self.assertIn("stays: it is locked until", site.task("heir", "prune", prune_backups="keep-last=1"))
-        site.rest.post(site.path("locked-disk", "s3-sync"), id="next", remote="heir")
+        site.rest.post(site.path("locked-disk", "s3-sync"), id="next", remote="heir", **{"encrypted-only": 0})
         self.assertIn("copied 1 snapshots, repaired 2", site.task("locked-disk", "sync", "next", "run"))
         site.rest.put(site.path("heir"), **{"lock-days": 30})
         site.task("locked-disk", "sync", "next", "run")

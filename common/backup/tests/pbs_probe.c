@@ -107,7 +107,8 @@ static void run_backup(void)
 {
     struct atl_pbs_backup *backup = NULL;
     struct atl_pbs_written written = {0};
-    struct atl_pbs_backup_options options = {key, get_text("master", NULL), get_number("limit"), 0};
+    struct atl_pbs_backup_options options = {
+        .key = key, .master_pubkey = get_text("master", NULL), .limit_bytes_per_second = get_number("limit")};
     fd = open(get_text("file", ""), O_RDONLY | O_CLOEXEC);
     check(atl_pbs_backup_begin(client, &snapshot, &options, &backup, &error));
     check(atl_pbs_backup_add_blob(backup, "guest.conf.blob", "memory: 64\n", 11, &error));

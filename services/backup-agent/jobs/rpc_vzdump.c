@@ -112,12 +112,8 @@ static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_g
         return code == ATL_E_DENIED && !is_named ? ATL_OK : code;
     if (guest->node == NULL && !has_others)
         return atl_fail(err, ATL_E_ABSENT, "vmid", ATL_CODED("guest-absent", "guest %s does not exist"), id);
-    if (guest->node == NULL || strcmp(guest->node, op->agent->node) == 0)
+    if (guest->node == NULL || strcmp(guest->node, op->agent->node) == 0 || (is_named && !op->spec->pipe))
         op->spec->vmid[op->spec->n_vmid++] = guest->vmid;
-    else if (is_named)
-        pb_backup_run_spec_add_warning(
-            op->spec, op->arena, NULL,
-            atl_arena_format(op->arena, "guest %s is skipped: it is on node %s", id, guest->node));
     return ATL_OK;
 }
 

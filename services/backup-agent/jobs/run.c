@@ -242,6 +242,18 @@ static enum atl_code follow_task(struct backup_run *run, const struct atl_rpc *r
     return code;
 }
 
+enum atl_code backup_run_await_guest(struct backup_run *run, atl_ns *deadline, struct atl_error *err)
+{
+    if (*deadline == 0) {
+        *deadline = lock_deadline(run);
+        backup_run_log(run, "INFO", "waiting for another backup of the guest");
+    }
+    if (atl_clock_monotonic() >= *deadline)
+        return atl_fail(err, ATL_E_DEADLINE, "lockwait", "another backup of the guest is still running");
+    await_next_second(run);
+    return pause_run(run, err);
+}
+
 enum atl_code backup_run_task(struct backup_run *run, const struct atl_rpc *rpc,
                               const ProtobufCMessage *input, struct atl_error *err)
 {
@@ -311,7 +323,7 @@ static enum atl_code find_guest(struct backup_run *run, uint32_t vmid, struct at
         return atl_fail(err, ATL_E_ABSENT, NULL, "the guest does not exist");
     if (code != ATL_OK || node == NULL || strcmp(node, atl_task_node(run->task)) == 0)
         return code;
-    if (!run->spec->scheduled)
+    if (run->spec->pipe)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest has moved to node %s", node);
     backup_run_log(run, "INFO", "guest %" PRIu32 " has moved to node %s", vmid, node);
     return ATL_OK;

@@ -63,4 +63,9 @@ ATL_MUST_CHECK enum atl_code backup_run_each(struct backup_run *run, backup_turn
 ATL_MUST_CHECK enum atl_code backup_run_finish(struct backup_run *run, enum atl_code code,
                                                struct atl_error *err);
 
+/* Pauses while another task backs the guest up. *deadline starts as 0. Errors: ATL_E_DEADLINE after lockwait.
+ */
+ATL_MUST_CHECK enum atl_code backup_run_await_guest(struct backup_run *run, atl_ns *deadline,
+                                                    struct atl_error *err);
+
 #endif

@@ -194,6 +194,23 @@ static enum atl_code store_log(const struct dump *dump, struct atl_error *err)
     return backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_Annotate, &request.base, NULL, err);
 }
 
+/* The task of another node may be backing up the same guest, because clients send one request to all nodes.
+ */
+static enum atl_code run_backup(struct dump *dump, struct atl_error *err)
+{
+    struct backup_run *run = dump->run;
+    for (atl_ns deadline = 0;;) {
+        dump->request->hook = run->options->script != NULL ? build_hook(dump) : NULL;
+        const enum atl_code code =
+            backup_run_work(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err);
+        if (code != ATL_E_CONFLICT)
+            return code;
+        ATL_TRY(backup_run_await_guest(run, &deadline, err));
+        dump->request->time = atl_clock_wall_seconds();
+        ATL_TRY(plan_place(dump, run->guest.kind, dump->request, err));
+    }
+}
+
 /* The new backup stays if a later step fails, but then no older one is pruned. */
 static enum atl_code write_backup(struct dump *dump, struct atl_error *err)
 {
@@ -203,8 +220,7 @@ static enum atl_code write_backup(struct dump *dump, struct atl_error *err)
     ATL_TRY(run_phase(dump, "backup-start", err));
     if (atl_task_stopped(run->task))
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
-    dump->request->hook = run->options->script != NULL ? build_hook(dump) : NULL;
-    ATL_TRY(backup_run_work(run, &atl_rpc_backup_v1_GuestBackups_Start, &dump->request->base, err));
+    ATL_TRY(run_backup(dump, err));
     if (annotate(dump, &cause) != ATL_OK)
         return atl_fail(err, cause.code, NULL,
                         "the backup exists, but its notes or protection are missing: %s", cause.text);

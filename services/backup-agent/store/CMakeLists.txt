@@ -7,7 +7,7 @@ atl_core(backup_store_core ../core/store/deletion.c ../core/store/filter.c ../co
 target_include_directories(backup_store_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/..)
 
 # The module of the agent.
-target_sources(atoll-backup-agent PRIVATE listener.c module.c rpc_query.c rpc_server.c rpc_stores.c rpc_syncs.c
+target_sources(atoll-backup-agent PRIVATE listener.c module.c rpc_query.c rpc_server.c rpc_stores.c rpc_syncs.c storages.c
   report.c rpc_endpoints.c schedule.c)
 target_link_libraries(atoll-backup-agent PRIVATE backup_store_core atl_cert)
 

@@ -171,6 +171,7 @@ static void describe_stores(struct backup_stores *stores, struct atl_request *re
                                                   atl_arena_format(arena, "/datastore/%s", store->store),
                                                   privileges, NULL) != ATL_OK)
             continue;
+        pb_datastore_settings_set_verify_schedule(store->settings, backup_verify_schedule(store));
         store->fingerprint = server->fingerprint;
         store->error = server->error;
         if (access(

@@ -111,6 +111,8 @@ static void handle_delete(struct backup_stores *stores, struct atl_request *requ
         return;
     struct atl_error error = {0};
     error.code = backup_s3_check_unused_store(draft, params->store, &error);
+    if (error.code == ATL_OK)
+        error.code = backup_stores_check_no_job(stores, params->store, &error);
     if (atl_request_is_preview(request) && error.code == ATL_OK) {
         reply_with_store_preview(request, draft, params->store);
         return;

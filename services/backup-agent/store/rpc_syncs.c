@@ -3,6 +3,7 @@
 
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "pure/codec.h"
 #include "pure/text.h"
 #include "store/stores.h"
@@ -53,27 +54,39 @@ enum atl_code backup_check_remote(const struct backup_stores *stores, const char
     return atl_fail(err, ATL_E_INVALID, "remote", "'%s' is not a storage of type pbs", storage);
 }
 
+/* Returns false after it has answered why the job cannot be added. */
+static bool check_new_sync(const struct backup_stores *stores, struct atl_request *request,
+                           Atoll__Datastore__V1__Sync *sync)
+{
+    const Atoll__Datastore__V1__StoresFile *file = stores->file;
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    struct atl_error error = {0};
+    job.sync = sync;
+    job.store = backup_stores_need(file, request, sync->store);
+    if (job.store == NULL)
+        return false;
+    if (backup_find_sync(file, sync->store, sync->id) != NULL)
+        atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", sync->id);
+    else if (file->n_syncs >= SYNCS_MAX)
+        atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
+    else if (backup_check_sync(sync->settings, sync->direction, &error) == ATL_OK &&
+             backup_s3_check_job(file, &job, &error) == ATL_OK && !sync->s3)
+        error.code = backup_check_remote(stores, sync->remote, &error);
+    if (error.code != ATL_OK)
+        atl_request_fail(request, &error, NULL);
+    return error.code == ATL_OK;
+}
+
 static void add_sync(struct backup_stores *stores, struct atl_request *request,
                      Atoll__Datastore__V1__Sync *sync)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
-    struct atl_error error = {0};
-    job.sync = sync;
-    job.store = backup_stores_need(draft, request, sync->store);
-    if (job.store == NULL)
+    if (!check_new_sync(stores, request, sync))
         return;
-    if (backup_find_sync(draft, sync->store, sync->id) != NULL)
-        atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", sync->id);
-    else if (draft->n_syncs >= SYNCS_MAX)
-        atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
-    else if (backup_check_sync(sync->settings, sync->direction, &error) == ATL_OK &&
-             backup_s3_check_job(draft, &job, &error) == ATL_OK && !sync->s3)
-        error.code = backup_check_remote(stores, sync->remote, &error);
+    Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
     pb_datastore_sync_set_changed(sync, atl_clock_wall_seconds());
     pb_datastore_stores_file_add_syncs(draft, arena, NULL, sync);
-    backup_stores_answer(stores, request, draft, &error);
+    backup_stores_answer(stores, request, draft, &(struct atl_error){0});
 }
 
 void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
@@ -90,19 +103,73 @@ void backup_handle_create_sync(struct backup_stores *stores, struct atl_request 
     add_sync(stores, request, &sync);
 }
 
+struct bucket_sync_op { /* in the request's arena */
+    struct backup_stores *stores;
+    struct atl_request *request;
+    Atoll__Datastore__V1__Sync sync;
+    struct atl_list storages; /* that still need a key */
+};
+
+static void give_next_key(struct bucket_sync_op *op);
+
+static void on_key_given(const struct atl_reply *reply, void *user)
+{
+    struct bucket_sync_op *op = user;
+    const char *storage = op->storages.items[op->storages.count];
+    if (reply->code != ATL_OK) {
+        atl_request_fail(op->request, &reply->error, NULL);
+        return;
+    }
+    atl_request_warn(
+        op->request,
+        "storage '%s' has a new key; keep the output of 'atoll storage key list %s' outside the cluster",
+        storage, storage);
+    give_next_key(op);
+}
+
+/* Gives each storage a key with the rights of the user, and then adds the job. */
+static void give_next_key(struct bucket_sync_op *op)
+{
+    if (op->storages.count == 0) {
+        add_sync(op->stores, op->request, &op->sync);
+        return;
+    }
+    Atoll__Storage__V1__UpdateRequest update = pb_storage_update_request();
+    Atoll__Storage__V1__Config config = pb_storage_config();
+    pb_storage_update_request_set_storage(&update, op->storages.items[--op->storages.count]);
+    pb_storage_config_set_encryption_key(&config, "autogen");
+    update.config = &config;
+    (void)atl_bus_call(op->stores->agent->bus, &atl_rpc_storage_v1_Storage_Update, &update.base,
+                       &(const struct atl_call_options){.parent = op->request}, on_key_given, op);
+}
+
 void backup_handle_create_bucket_sync(struct backup_stores *stores, struct atl_request *request,
                                       const Atoll__Datastore__V1__CreateBucketSyncRequest *params)
 {
-    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
-    sync.id = params->id;
-    sync.store = params->store;
-    sync.remote = params->remote;
-    sync.settings = params->settings;
-    pb_datastore_sync_set_direction(&sync, "push");
-    pb_datastore_sync_set_s3(&sync, true);
+    struct atl_arena *arena = atl_request_arena(request);
+    struct bucket_sync_op *op = atl_arena_new(arena, struct bucket_sync_op);
+    *op = (struct bucket_sync_op){.stores = stores, .request = request, .sync = pb_datastore_sync()};
+    Atoll__Datastore__V1__Sync *sync = &op->sync;
+    sync->id = params->id;
+    sync->store = params->store;
+    sync->remote = params->remote;
+    sync->settings = params->settings;
+    pb_datastore_sync_set_direction(sync, "push");
+    pb_datastore_sync_set_s3(sync, true);
     /* The jobs of several stores may have the same name and the same target. */
-    sync.owner = atl_arena_format(atl_request_arena(request), "%s+%s@sync", params->store, params->id);
-    add_sync(stores, request, &sync);
+    sync->owner = atl_arena_format(arena, "%s+%s@sync", params->store, params->id);
+    if (!check_new_sync(stores, request, sync))
+        return;
+    const struct atl_list plain = backup_stores_find_storages(stores, params->store, true, arena);
+    if (params->setup)
+        op->storages = plain;
+    else if (plain.count > 0 && (params->settings == NULL || !params->settings->has_encrypted_only))
+        atl_request_warn(
+            request,
+            "the job will refuse the backups of storage '%s', because they are not encrypted; run "
+            "'atoll storage set %s --encryption-key autogen'",
+            plain.items[0], plain.items[0]);
+    give_next_key(op);
 }
 
 void backup_handle_update_sync(struct backup_stores *stores, struct atl_request *request,

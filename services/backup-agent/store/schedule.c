@@ -278,7 +278,7 @@ static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V
     pb_datastore_verify_request_set_outdated_after(&verify, days);
     verify.store = store->store;
     job.verify = &verify;
-    started += start_if_due(stores, &job, settings->verify_schedule, false);
+    started += start_if_due(stores, &job, backup_verify_schedule(store), false);
 
     Atoll__Datastore__V1__PruneRequest prune = pb_datastore_prune_request();
     prune.node = verify.node;

@@ -44,6 +44,15 @@ void backup_stores_answer(struct backup_stores *stores, struct atl_request *requ
 Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__StoresFile *file,
                                                 struct atl_request *request, const char *name);
 
+/* --- storages.c --- */
+
+/* Lists the storages of the cluster that use the store. */
+struct atl_list backup_stores_find_storages(const struct backup_stores *stores, const char *store,
+                                            bool only_without_key, struct atl_arena *arena);
+/* Errors: ATL_E_STATE a job uses one of these storages. */
+ATL_MUST_CHECK enum atl_code backup_stores_check_no_job(const struct backup_stores *stores, const char *store,
+                                                        struct atl_error *err);
+
 /* --- listener.c --- */
 
 /* Listens as `listen` says, and creates the certificate if it is missing. Stops listening on an error. */

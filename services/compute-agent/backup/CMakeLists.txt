@@ -1,5 +1,5 @@
 # Backups and restores of guests.
-target_sources(atoll-compute-agent PRIVATE rpc.c hook.c place.c scratch.c twins.c)
+target_sources(atoll-compute-agent PRIVATE rpc.c digest.c hook.c place.c scratch.c twins.c)
 target_sources(atoll-compute-agent PRIVATE assist.c restore_test.c)
 target_sources(atoll-compute-agent PRIVATE file_rpc.c file_sessions.c)
 

@@ -157,6 +157,7 @@ static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
         (void)unlinkat(fd, atl_arena_format(&arena, "%.*s.log", (int)archives[i].stem_length, file), 0);
         (void)unlinkat(fd, atl_arena_format(&arena, "%s.notes", file), 0);
         (void)unlinkat(fd, atl_arena_format(&arena, "%s." ATL_ARCHIVE_IDENTITY, file), 0);
+        (void)unlinkat(fd, atl_arena_format(&arena, "%s." ATL_ARCHIVE_DIGEST, file), 0);
         atl_backup_remove_failed_logs(fd, file);
         atl_task_log(task, "pruned %s", file);
     }

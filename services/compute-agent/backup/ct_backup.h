@@ -43,6 +43,10 @@ struct compute_ct_transfer {
 ATL_MUST_CHECK enum atl_code compute_ct_transfer_wait(struct compute_ct_task *worker,
                                                       struct compute_ct_transfer *transfer,
                                                       struct atl_error *err);
+/* Reads and checks all chunks of a snapshot on a backup server. Errors: as for a transfer. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_snapshot_wait(struct compute_ct_task *worker,
+                                                            const Atoll__Backup__V1__BackupPlace *place,
+                                                            struct atl_error *err);
 
 /*
  * Returns a spec with the id map and the volumes of worker->doc for which `includes` is true, in the
@@ -70,7 +74,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *work
 
 /* Steps of the journal. */
 compute_ct_step_fn compute_ct_step_end_backup;   /* end-backup SNAPSHOT|- thaw|keep|start */
-compute_ct_step_fn compute_ct_step_undo_restore; /* undo-restore HEX_OF_OLD_FILE, or - KEEP... */
+compute_ct_step_fn compute_ct_step_undo_restore; /* undo-restore HEX_OF_OLD_FILE, or - HEX_OF_BACKUP */
 compute_ct_step_fn compute_ct_step_end_restore;  /* end-restore COUNT [SNAPSHOT VOLUME]... KEEP... */
 
 #endif

@@ -20,6 +20,7 @@
 #include "guest/bandwidth.h"
 #include "guest/create.h"
 #include "io/random.h"
+#include "pure/pack.h"
 #include "pure/tags.h"
 #include "pure/text.h"
 
@@ -33,8 +34,10 @@ struct restore_op { /* in the request's arena */
     Atoll__Lxc__V1__TaskSpec *spec;
     bool replaces;
     struct compute_ct_doc present; /* if it replaces */
-    uint32_t origin;               /* the id in the name of the backup; 0: none */
-    bool revives;                  /* the backup is of a guest with this id */
+    struct atl_backup_owner origin;
+    const Atoll__Backup__V1__FilesContents *contents;
+    struct compute_nics nics; /* in the backup */
+    bool revives;             /* the backup is of a guest with this id */
     struct atl_error error;
 };
 
@@ -131,13 +134,26 @@ static void keep_host_settings(const struct restore_op *op, struct compute_ct_do
                             op->arena);
 }
 
-static void warn_about_settings(const struct restore_op *op, const Atoll__Lxc__V1__Config *config)
+/* True if a volume that was on this storage can return there. */
+static bool accepts_volume(const char *storage, void *user)
 {
-    compute_ct_warn_of_new(op->module, op->request, config);
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL)
-            compute_backup_warn_about_mac(op->module->compute, op->request, op->create.vmid,
-                                          config->net[i]->index, config->net[i]->value->hwaddr);
+    const struct restore_op *op = user;
+    const struct compute_agent *compute = op->module->compute;
+    const struct atl_file *file = atl_tree_cache_get(compute->tree_cache, "storage.cfg");
+    return file != NULL &&
+           compute_restore_storage_accepts(file->bytes, storage, compute->options.node, "rootdir") &&
+           require_privilege(op, atl_arena_format(op->arena, "/storage/%s", storage),
+                             "Datastore.AllocateSpace", NULL) == ATL_OK;
+}
+
+static void avoid_twins(const struct restore_op *op, const struct compute_ct_restore *restore,
+                        Atoll__Lxc__V1__Config *config)
+{
+    const Atoll__Lxc__V1__CreateRequest *given = restore->request;
+    compute_backup_avoid_twins(op->request, op->nics, compute_nics_of_ct(config, op->arena),
+                               compute_nics_of_ct(given->config, op->arena),
+                               given->has_unique && !given->unique);
+    compute_ct_fill_macs(config, NULL, restore->random, restore->mac_prefix, op->arena);
 }
 
 /* Warns of each new volume that stays empty although nobody has excluded it from the backup. */
@@ -162,6 +178,8 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
                                                .keeps_raw =
                                                    compute_may_modify_host(op->module->compute, op->request),
                                                .random = random,
+                                               .accepts = accepts_volume,
+                                               .user = op,
                                                .mac_prefix = compute_ct_mac_prefix(op->module, op->arena)};
     struct compute_ct_doc doc;
     const char **dropped = NULL;
@@ -183,6 +201,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     if (op->create.live_restore)
         op->create.has_start = op->create.start = true;
     ATL_TRY(check_config(op, &doc, err));
+    avoid_twins(op, &restore, config);
     op->spec->notice = atl_arena_array(op->arena, char *, WARNINGS_MAX);
     for (size_t i = 0; i < WARNINGS_MAX && dropped[i] != NULL; i++)
         op->spec->notice[op->spec->n_notice++] = atl_arena_format(
@@ -192,16 +211,17 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     if (given.config == NULL || given.config->rootfs == NULL)
         warn_about_empty_volumes(op, config);
     op->spec->remark = compute_ct_restore_remarks(&restore, op->arena, &op->spec->n_remark);
-    warn_about_settings(op, config);
+    compute_ct_warn_of_new(op->module, op->request, config);
     char *text = compute_ct_current_config(&doc);
     op->spec->has_source = true;
     op->spec->source = (ProtobufCBinaryData){.len = strlen(text), .data = (uint8_t *)text};
     return ATL_OK;
 }
 
-static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *user)
+static void on_twins_searched(void *user)
 {
     struct restore_op *op = user;
+    const Atoll__Backup__V1__FilesContents *contents = op->contents;
     op->spec = compute_ct_task_spec_new(op->module, op->create.vmid, op->arena);
     op->spec->create = &op->create;
     pb_lxc_task_spec_set_is_split(op->spec, contents->is_split);
@@ -209,16 +229,20 @@ static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *
         op->spec->interim_tags = compute_restore_interim_tags(
             op->present.now->config->tags, op->create.config != NULL ? op->create.config->tags : NULL,
             compute_datacenter(op->module->compute, "tag-style", op->arena), op->arena);
-    if (build_config(op, contents->config, &op->error) != ATL_OK) {
-        fail_request(op);
-        return;
-    }
     const struct compute_backup_return restore = {
         .origin = op->origin,
         .config = contents->config,
         .vmid = op->create.vmid,
         .is_unique = op->create.unique,
+        .allows_other =
+            op->create.other_guest ||
+            (op->replaces && atl_text_is(op->present.now->state->unfinished_restore, op->create.ostemplate)),
         .replaced = compute_guest_file(op->module->compute, &compute_ct_kind, op->create.vmid)};
+    if (compute_backup_check_replaced(op->module->compute, &restore, &op->error) != ATL_OK ||
+        build_config(op, contents->config, &op->error) != ATL_OK) {
+        fail_request(op);
+        return;
+    }
     op->spec->identity = compute_backup_choose_identity(op->request, &restore);
     /* VM.Backup alone does not allow changing the firewall. */
     if (!op->replaces ||
@@ -233,6 +257,15 @@ static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *
     call_storage(op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, on_volume_list);
 }
 
+static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *user)
+{
+    struct restore_op *op = user;
+    op->contents = contents;
+    op->nics = compute_nics_of_text(false, contents->config, op->arena);
+    compute_backup_search_twins(&(const struct compute_twin_search){
+        op->module->compute, op->request, op->create.vmid, op->nics, on_twins_searched, op});
+}
+
 /* --- the backup --- */
 
 static enum atl_code check_place(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place,
@@ -241,12 +274,9 @@ static enum atl_code check_place(const struct restore_op *op, const Atoll__Backu
     const double limit = place->restore_bwlimit;
     const bool exceeds =
         limit > 0 && op->create.has_bwlimit && (op->create.bwlimit <= 0 || op->create.bwlimit > limit);
-    enum atl_code code = require_privilege(op, storage_path(op), "Datastore.Allocate", err);
-    if (code != ATL_OK && place->has_vmid && !exceeds)
-        code = place->vmid == op->create.vmid &&
-                       compute_guest_was_owned(op->module->compute, op->request, place->vmid)
-                   ? ATL_OK
-                   : require_privilege(op, guest_path(op, place->vmid), "VM.Backup", err);
+    const enum atl_code code =
+        exceeds ? require_privilege(op, storage_path(op), "Datastore.Allocate", err)
+                : compute_backup_check_reader(op->module->compute, op->request, place, op->create.vmid, err);
     if (code == ATL_OK && (place->kind == NULL || strcmp(place->kind, "lxc") != 0))
         return atl_fail(err, ATL_E_INVALID, "ostemplate", "'%s' is not the backup of a container",
                         place->volid);
@@ -274,7 +304,8 @@ static void on_place(const struct atl_reply *reply, void *user)
     }
     if (place->restore_bwlimit <= 0)
         use_cluster_limit(op);
-    op->origin = place->vmid;
+    op->origin =
+        compute_backup_owner_of(atl_repack(reply->output, &atl_msg_backup_v1_BackupPlace, op->arena));
     op->revives = compute_backup_revives(place, op->create.vmid);
     compute_ct_backup_describe(op->module->compute, op->request, place, on_contents, op);
 }

@@ -1,7 +1,7 @@
 /*
  * A live restore: the container starts as soon as its files exist, and atoll-lxc-files fills them
  * (ct/lxc-files/live.h). Before the start, the worker writes the new configuration with the journal's step
- * "undo-restore", which brings back the previous state.
+ * "undo-restore", which stops the container and keeps the volumes that it has written to.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,6 +16,9 @@
 #include "atoll/lxc/v1/files.msg.h"
 #include "backup/ct_backup.h"
 #include "core/ct/backup.h"
+#include "core/ct/slots.h"
+#include "core/ct/update.h"
+#include "core/guest/cleanup.h"
 #include "ct/helper/helper.h"
 #include "guest/crash.h"
 #include "io/fs.h"
@@ -30,13 +33,29 @@ static bool is_new_container(const struct compute_ct_task *worker)
     return worker->spec->reserved != NULL;
 }
 
+static void add_as_hex(struct atl_buf *journal, const char *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++)
+        atl_buf_printf(journal, "%02x", (uint8_t)bytes[i]);
+}
+
+static bool read_hex(const char *word, struct atl_buf *bytes)
+{
+    for (const char *at = word; *at != '\0'; at += 2) {
+        if (atl_hex_value(at[0]) < 0 || atl_hex_value(at[1]) < 0)
+            return false;
+        atl_buf_char(bytes, (char)(atl_hex_value(at[0]) * 16 + atl_hex_value(at[1])));
+    }
+    return bytes->length > 0;
+}
+
 static enum atl_code build_journal(struct compute_ct_task *worker, struct atl_buf *journal,
                                    struct atl_error *err)
 {
-    atl_buf_text(journal, is_new_container(worker) ? "undo-restore -" : "undo-restore ");
+    const char *backup = worker->spec->create->ostemplate;
+    atl_buf_text(journal, is_new_container(worker) ? "undo-restore - " : "undo-restore ");
     if (is_new_container(worker)) {
-        for (size_t i = 0; i < worker->spec->n_keep; i++)
-            atl_buf_printf(journal, " %s", worker->spec->keep[i]);
+        add_as_hex(journal, backup, strlen(backup));
         return ATL_OK;
     }
     const struct atl_revision written = worker->guest.file.revision;
@@ -44,36 +63,64 @@ static enum atl_code build_journal(struct compute_ct_task *worker, struct atl_bu
     if (!atl_revision_equal(written, worker->guest.file.revision))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "CT %" PRIu32 " was changed during its restore",
                         worker->vmid);
-    for (size_t i = 0; i < worker->guest.file.size; i++)
-        atl_buf_printf(journal, "%02x", (uint8_t)worker->guest.file.bytes[i]);
+    add_as_hex(journal, worker->guest.file.bytes, worker->guest.file.size);
     return ATL_OK;
 }
 
-static enum atl_code remove_new_container(struct compute_ct_task *worker, char *const *keep,
+/* backup: in hexadecimal, or NULL. */
+static enum atl_code keep_new_container(struct compute_ct_task *worker, const char *backup,
+                                        struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf name = {0};
+    Atoll__Lxc__V1__State *state = worker->doc.now->state;
+    state->unfinished_restore =
+        atl_arena_strdup(&worker->arena, backup != NULL && read_hex(backup, &name) ? name.data : "a backup");
+    state->has_unfinished_writes = state->unfinished_writes = true;
+    worker->doc.now->config->has_protection =
+        false; /* nobody could lift it, and it refuses the next restore */
+    worker->doc.now->config->protection = false;
+    atl_task_log(worker->task, "the container stays locked; repeat the restore with force, which keeps the "
+                               "present volumes as unused ones");
+    return compute_ct_journal_write(worker, "disk", NULL, err);
+}
+
+/* Gives the previous file the volumes on which the container has run, as unused ones. */
+static enum atl_code keep_written_volumes(struct compute_ct_task *worker, struct compute_ct_doc *previous,
                                           struct atl_error *err)
 {
-    worker->guest.keep = keep;
-    worker->guest.keep_count = 0;
-    while (keep[worker->guest.keep_count] != NULL)
-        worker->guest.keep_count++;
-    return compute_guest_remove_leftovers(&worker->guest, true, err);
+    size_t count = 0;
+    char *const *named = compute_ct_doc_volumes(previous, &count);
+    for (const struct compute_ct_slot *slot =
+             compute_ct_slots_mounted(worker->doc.now->config, &worker->arena);
+         slot->name != NULL; slot++) {
+        if (slot->repeated || compute_cleanup_keeps(named, count, *slot->volume))
+            continue;
+        if (!compute_ct_add_unused(previous->now->config, *slot->volume, &worker->arena))
+            return atl_fail(err, ATL_E_LIMIT, NULL, "no unusedN is free for '%s'", *slot->volume);
+        atl_task_log(worker->task,
+                     "%s: '%s' stays as an unused volume, with all that the container has written",
+                     slot->name, *slot->volume);
+    }
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_step_undo_restore(struct compute_ct_task *worker, char *const *words,
                                            struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf previous = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_ct_doc previous;
     ATL_TRY(worker->driver->stop(&worker->host, worker->vmid, err));
     worker->driver->clean(&worker->host, worker->vmid);
     if (strcmp(words[0], "-") == 0)
-        return remove_new_container(worker, words + 1, err);
-    for (const char *at = words[0]; *at != '\0'; at += 2) {
-        if (atl_hex_value(at[0]) < 0 || atl_hex_value(at[1]) < 0)
-            return atl_fail(err, ATL_E_INVALID, NULL, "the line 'journal' of the configuration is damaged");
-        atl_buf_char(&previous, (char)(atl_hex_value(at[0]) * 16 + atl_hex_value(at[1])));
-    }
-    ATL_TRY(compute_guest_write_file(&worker->guest, &previous, err));
-    /* The previous file has a journal too, which removes the new volumes. */
+        return keep_new_container(worker, words[1], err);
+    if (!read_hex(words[0], &text))
+        return atl_fail(err, ATL_E_INVALID, NULL, "the line 'journal' of the configuration is damaged");
+    ATL_TRY(compute_ct_doc_read(atl_arena_strdup(&worker->arena, text.data), text.length, &worker->arena,
+                                &previous, err));
+    ATL_TRY(keep_written_volumes(worker, &previous, err));
+    worker->doc = previous;
+    ATL_TRY(compute_ct_write_config(worker, err));
+    /* The previous file has a journal too, which removes its lock. */
     return compute_ct_journal_run(worker, err);
 }
 
@@ -88,7 +135,7 @@ static enum atl_code start_container(void *user, struct atl_error *err)
     ATL_TRY(
         compute_ct_journal_write(worker, is_new_container(worker) ? "create" : "disk", journal.data, err));
     compute_crash_at_step(worker->task, "ct-restore-starting");
-    atl_task_log(worker->task, "the container starts now; if the restore fails, its changes are lost");
+    atl_task_log(worker->task, "the container starts now; if the restore fails, its changes are kept");
     worker->has_started_early = compute_ct_start_guest(worker, &error) == ATL_OK;
     if (!worker->has_started_early)
         atl_task_warn(worker->task, "%s", error.text); /* the worker tries again at the end */

@@ -17,6 +17,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
 #include "backup/ct_backup.h"
+#include "backup/digest.h"
 #include "backup/scratch.h"
 #include "core/ct/backup.h"
 #include "core/ct/slots.h"
@@ -461,6 +462,8 @@ enum atl_code compute_ct_task_backup(struct atl_task *task, struct atl_error *er
         run_restart_hook(&op, "pre-restart");
         compute_ct_journal_undo(&worker);
         run_restart_hook(&op, "post-restart");
+        if (code == ATL_OK)
+            compute_archive_note_digest(task, op.transfer.job->place);
     }
     compute_archive_close(&op.archive);
     atl_close_ptr(&op.transfer.scratch_fd);

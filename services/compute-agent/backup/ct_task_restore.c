@@ -15,6 +15,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "backup/ct_backup.h"
+#include "backup/digest.h"
 #include "core/ct/backup.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/slots.h"
@@ -71,6 +72,7 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
     const Atoll__Lxc__V1__CreateRequest *create = worker->spec->create;
     const Atoll__Backup__V1__BackupPlace *place = NULL;
     ATL_TRY(compute_backup_locate(worker->task, create->ostemplate, &worker->arena, &place, err));
+    ATL_TRY(compute_archive_check_digest(worker->task, place, err));
     ATL_CLOSE_AT_EXIT int fd = place->repository == NULL ? open(place->path, O_RDONLY | O_CLOEXEC) : -1;
     if (place->repository == NULL && fd < 0)
         return atl_fail(err, ATL_E_IO, "ostemplate", "cannot read '%s': %s", place->volid, strerror(errno));
@@ -99,15 +101,17 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
 }
 
 /* Keeps the old volumes whose files the backup lacks. */
-static enum atl_code keep_unsaved(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
+static enum atl_code keep_unsaved(struct compute_ct_task *worker, const Atoll__Lxc__V1__File *file,
                                   struct atl_error *err)
 {
+    const Atoll__Lxc__V1__Config *old = file->config;
     size_t count = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
     for (const struct compute_ct_slot *slot = compute_ct_slots(old, &worker->arena); slot->name != NULL;
          slot++) {
         if (slot->repeated || compute_cleanup_keeps(named, count, *slot->volume) ||
-            !compute_ct_restore_keeps(old, worker->doc.now->config, slot->name))
+            !(file->state->unfinished_writes ||
+              compute_ct_restore_keeps(old, worker->doc.now->config, slot->name)))
             continue;
         if (!compute_ct_add_unused(worker->doc.now->config, *slot->volume, &worker->arena))
             return atl_fail(err, ATL_E_LIMIT, NULL, "no unusedN is free for '%s'", *slot->volume);
@@ -140,7 +144,7 @@ static enum atl_code fit_quotas(struct compute_ct_task *worker, const Atoll__Lxc
 
 /* Replaces worker->doc by the restored configuration, and creates and fills its volumes. old may be NULL.
  * in_place: NULL, or that configuration with the old volumes. */
-static enum atl_code fill_volumes(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
+static enum atl_code fill_volumes(struct compute_ct_task *worker, const Atoll__Lxc__V1__File *old,
                                   const struct compute_ct_doc *in_place, struct atl_error *err)
 {
     struct compute_ct_doc checked;
@@ -189,8 +193,10 @@ enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_
     enum atl_code code = fill_volumes(worker, NULL, NULL, err);
     if (code != ATL_OK) {
         struct atl_error error = {0};
+        const bool has_run = worker->doc.now != NULL && worker->doc.now->journal != NULL;
         if (!atl_task_stopped(worker->task) &&
-            compute_guest_remove_leftovers(&worker->guest, true, &error) != ATL_OK)
+            (has_run ? compute_ct_journal_run(worker, &error)
+                     : compute_guest_remove_leftovers(&worker->guest, true, &error)) != ATL_OK)
             atl_task_warn(worker->task, "%s", error.text); /* the agent retries */
         return code;
     }
@@ -252,23 +258,33 @@ static enum atl_code reuse_volumes(struct compute_ct_task *worker, struct comput
     return obstacle == NULL ? ATL_OK : atl_fail(err, ATL_E_STATE, NULL, "%s", obstacle);
 }
 
-/* Returns the restored configuration with the old volumes, and marks worker->doc. NULL: use new volumes. */
-static const struct compute_ct_doc *plan_reuse(struct compute_ct_task *worker)
+/*
+ * Sets *ret_next to the restored configuration with the old volumes, and marks worker->doc. It leaves both as
+ * they are if the restore needs new volumes. Fails if the backup is damaged.
+ */
+static enum atl_code plan_reuse(struct compute_ct_task *worker, const struct compute_ct_doc **ret_next,
+                                struct atl_error *err)
 {
+    const Atoll__Backup__V1__BackupPlace *place = NULL;
     struct compute_ct_doc *next = atl_arena_new(&worker->arena, struct compute_ct_doc);
     struct atl_error error = {0};
     if (reuse_volumes(worker, next, &error) != ATL_OK) {
         atl_task_log(worker->task, COMPUTE_BACKUP_NOT_IN_PLACE "%s", error.text);
-        return NULL;
+        return ATL_OK;
     }
+    atl_task_log(worker->task, "checking the backup");
+    ATL_TRY(
+        compute_backup_locate(worker->task, worker->spec->create->ostemplate, &worker->arena, &place, err));
+    ATL_TRY(compute_ct_check_snapshot_wait(worker, place, err));
     atl_task_log(worker->task, "restoring in place");
     worker->doc.now->state->unfinished_restore = worker->spec->create->ostemplate;
     worker->doc.now->config->tags = worker->spec->interim_tags;
-    return next;
+    *ret_next = next;
+    return ATL_OK;
 }
 
 /* Only the attempt shows if the old file system is damaged, too full, or has files that cannot be removed. */
-static enum atl_code refill_volumes(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
+static enum atl_code refill_volumes(struct compute_ct_task *worker, const Atoll__Lxc__V1__File *old,
                                     const struct compute_ct_doc *in_place, struct atl_error *err)
 {
     struct atl_error error = {0};
@@ -319,7 +335,9 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
     const Atoll__Lxc__V1__State *state = worker.doc.now->state;
     const bool restores = worker.spec->create->restore;
     const bool wants_in_place = restores && worker.spec->create->in_place;
-    const struct compute_ct_doc *in_place = wants_in_place ? plan_reuse(&worker) : NULL;
+    const struct compute_ct_doc *in_place = NULL;
+    if (wants_in_place)
+        ATL_TRY(plan_reuse(&worker, &in_place, err));
     const char *foreign = list_foreign_volumes(&worker);
     struct atl_bin replaced = {0};
     if (in_place == NULL && state->unfinished_restore == NULL)
@@ -328,7 +346,7 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
         compute_ct_journal_write(&worker, "disk", build_first_journal(&worker, foreign), err);
     const struct compute_ct_doc old = worker.doc;
     if (code == ATL_OK)
-        code = restores ? refill_volumes(&worker, old.now->config, in_place, err)
+        code = restores ? refill_volumes(&worker, old.now, in_place, err)
                         : compute_ct_fill_from_template(&worker, err);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker.doc, "disk");
@@ -361,7 +379,7 @@ static enum atl_code foresee_restored(struct compute_ct_task *worker, const stru
                        compute_ct_reuse_volumes(old, worker->vmid, &worker->doc) == NULL;
     if (!*ret_is_in_place) /* the attempt may have changed it */
         ATL_TRY(read_checked(worker, &worker->doc, err));
-    return keep_unsaved(worker, old->now->config, err);
+    return keep_unsaved(worker, old->now, err);
 }
 
 enum atl_code compute_ct_preview_restore(struct atl_task *task, struct atl_error *err)

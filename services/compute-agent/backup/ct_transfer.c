@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "atoll/backup/v1/files.msg.h"
 #include "atoll/lxc/v1/files.msg.h"
 #include "backup/ct_backup.h"
 #include "backup/file_stream.h"
@@ -268,4 +269,26 @@ enum atl_code compute_ct_transfer_wait(struct compute_ct_task *worker, struct co
                     transfer->spec->restore ? "restore" : "write", transfer->job->place->volid,
                     has_none ? ATL_FILE_STREAM_ENDED : op.files.reason, has_both ? "; " : "",
                     op.mover.reason);
+}
+
+enum atl_code compute_ct_check_snapshot_wait(struct compute_ct_task *worker,
+                                             const Atoll__Backup__V1__BackupPlace *place,
+                                             struct atl_error *err)
+{
+    struct transfer_op op = {.worker = worker};
+    Atoll__Backup__V1__BackupPlace copy = *place;
+    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
+    pb_backup_files_job_set_action(&job, "check");
+    job.place = &copy;
+    ATL_TRY(
+        start_program(&op, &op.mover, "atoll-backup-files", &job.base, (struct atl_process_options){0}, err));
+    while (op.mover.process != NULL && !atl_task_stopped(worker->task))
+        atl_loop_step(atl_task_loop(worker->task), STEP_MS * ATL_MS);
+    if (op.mover.process != NULL) {
+        atl_process_free(op.mover.process);
+        return atl_fail(err, ATL_E_CANCELLED, NULL, "interrupted by signal");
+    }
+    return op.mover.has_failed
+               ? atl_fail(err, ATL_E_IO, NULL, "cannot restore '%s': %s", place->volid, op.mover.reason)
+               : ATL_OK;
 }

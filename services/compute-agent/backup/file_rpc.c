@@ -5,6 +5,7 @@
 #include "atoll/backup/v1/file_restore.msg.h"
 #include "atoll/backup/v1/place.msg.h"
 #include "backup/file_restore.h"
+#include "backup/twins.h"
 #include "bus/handlers.h"
 
 /* Lives in the request's arena. */
@@ -15,22 +16,6 @@ struct locate_op {
     Atoll__Backup__V1__BrowseRequest question;
 };
 
-/* vmid 0: the backup names no guest. */
-static enum atl_code check_permission(const struct locate_op *op, uint32_t vmid, struct atl_error *err)
-{
-    static const char *const allocate[] = {"Datastore.Allocate", NULL};
-    static const char *const backup[] = {"VM.Backup", NULL};
-    struct atl_authorizer *authorizer = op->module->compute->authorizer;
-    const struct atl_principal *principal = atl_request_principal(op->request);
-    struct atl_arena *arena = atl_request_arena(op->request);
-    enum atl_code code = atl_authorizer_require(
-        authorizer, principal, atl_arena_format(arena, "/storage/%s", op->storage), allocate, err);
-    if (code == ATL_OK || vmid == 0)
-        return code;
-    return atl_authorizer_require(authorizer, principal, atl_arena_format(arena, "/vms/%" PRIu32, vmid),
-                                  backup, err);
-}
-
 static void on_located(const struct atl_reply *reply, void *user)
 {
     struct locate_op *op = user;
@@ -40,7 +25,7 @@ static void on_located(const struct atl_reply *reply, void *user)
         return;
     }
     Atoll__Backup__V1__BackupPlace place = *(const Atoll__Backup__V1__BackupPlace *)reply->output;
-    if (check_permission(op, place.vmid, &error) != ATL_OK)
+    if (compute_backup_check_reader(op->module->compute, op->request, &place, 0, &error) != ATL_OK)
         atl_request_fail(op->request, &error, NULL);
     else
         compute_file_session_submit(op->module, op->request, &place, &op->question);

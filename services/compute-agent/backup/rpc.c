@@ -6,6 +6,7 @@
 #include "backup/backup.h"
 #include "bus/handlers.h"
 #include "guest/guest.h"
+#include "pure/text.h"
 #include "task/request.h"
 
 void compute_backup_task_reply(struct compute_agent *compute, struct atl_request *request, const char *type,
@@ -16,9 +17,22 @@ void compute_backup_task_reply(struct compute_agent *compute, struct atl_request
                    (struct atl_task_start){.type = type, .id = id, .user = user, .spec = spec});
 }
 
+static bool has_other_backup(const struct compute_agent *compute, struct atl_request *request, uint32_t vmid)
+{
+    size_t count = 0;
+    const struct atl_task_info *tasks =
+        compute_guest_active_tasks(compute, vmid, atl_request_arena(request), &count);
+    for (size_t i = 0; i < count; i++)
+        if (atl_text_ends(tasks[i].parts.type, "backup"))
+            return !atl_task_known(compute->tasks, atl_request_id(request));
+    return false;
+}
+
 static enum atl_code handle_start(struct compute_agent *compute, struct atl_request *request,
                                   const Atoll__Backup__V1__GuestBackup *backup, struct atl_error *err)
 {
+    if (has_other_backup(compute, request, backup->vmid))
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "another backup of the guest is running");
     if (compute_guest_file(compute, &compute_ct_kind, backup->vmid) != NULL)
         compute_ct_backup_start(compute, request, backup);
     else if (compute_guest_require_file(compute, &compute_vm_kind, backup->vmid, err) != NULL)

@@ -69,6 +69,7 @@ struct compute_vm_mover {
     atl_ns logged_at;
     uint64_t read_bytes; /* of a backup */
     bool is_ready;
+    bool is_untouched; /* a restore in place has failed before its first write */
 };
 
 #define COMPUTE_VM_MOVER_AT_EXIT ATL_CLEANUP(compute_vm_mover_done)
@@ -241,17 +242,27 @@ ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mo
 
 /* --- vm_in_place.c --- */
 
+/* The settings that the plan of a restore in place replaces. */
+struct compute_vm_old_state {
+    char *unfinished_restore;
+    char *unfinished_drives;
+    char *tags;
+};
 /*
  * Returns a volume for each disk of the restore; it is NULL for firmware. Also marks worker->file as
  * unfinished. Logs the reason and returns NULL if the restore needs new volumes.
  */
-const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_vm_task *worker);
-/* Writes the differences into these volumes, and puts them into the new settings. was_unfinished: before the
- * plan. */
+const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_vm_task *worker,
+                                                                struct compute_vm_old_state *ret_old);
+/*
+ * Writes the differences into these volumes, and puts them into the new settings. If the backup cannot
+ * deliver a difference, the disks stay unchanged, and the file gets its old state back.
+ */
 ATL_MUST_CHECK enum atl_code compute_vm_restore_in_place(struct compute_vm_task *worker,
                                                          const Atoll__Backup__V1__BackupPlace *place,
                                                          const Atoll__Storage__V1__VolumeInfo *const *volumes,
-                                                         bool was_unfinished, struct atl_error *err);
+                                                         const struct compute_vm_old_state *old,
+                                                         struct atl_error *err);
 
 /* The part of the method Create that restores a backup. */
 void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,

@@ -5,8 +5,8 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "atoll/backup/v1/place.msg.h"
 #include "backup/ct_backup.h"
+#include "backup/twins.h"
 #include "backup/vm_backup.h"
-#include "guest/create.h"
 #include "pure/archive_name.h"
 #include "pure/guest_identity.h"
 #include "pure/pack.h"
@@ -105,19 +105,6 @@ static const char *storage_path(const struct contents_op *op, const char *volid)
     return atl_arena_format(atl_request_arena(op->request), "/storage/%.*s", (int)strcspn(volid, ":"), volid);
 }
 
-static enum atl_code check_owner(const struct contents_op *op, struct atl_error *err)
-{
-    const char *guest = atl_arena_format(atl_request_arena(op->request), "/vms/%" PRIu32, op->place->vmid);
-    enum atl_code code = require(op, storage_path(op, op->place->volid), "Datastore.Allocate",
-                                 op->place->has_vmid ? NULL : err);
-    if (code == ATL_OK || !op->place->has_vmid)
-        return code;
-    return op->place->vmid == op->restored_id &&
-                   compute_guest_was_owned(op->compute, op->request, op->restored_id)
-               ? ATL_OK
-               : require(op, guest, "VM.Backup", err);
-}
-
 static void on_located(const struct atl_reply *reply, void *user)
 {
     struct contents_op *op = user;
@@ -132,7 +119,9 @@ static void on_located(const struct atl_reply *reply, void *user)
         return;
     }
     op->place = atl_repack(reply->output, &atl_msg_backup_v1_BackupPlace, arena);
-    if (check_owner(op, &op->error) != ATL_OK || start_reader(op, &op->error) != ATL_OK)
+    if (compute_backup_check_reader(op->compute, op->request, op->place, op->restored_id, &op->error) !=
+            ATL_OK ||
+        start_reader(op, &op->error) != ATL_OK)
         fail_request(op);
 }
 

@@ -178,6 +178,42 @@ static void end_server(struct server *server, bool is_complete)
 
 /* --- the guest --- */
 
+/* source NULL: the guest is a reservation again, which a clean-up removes. Otherwise no failure removes it.
+ */
+static enum atl_code mark_unfinished(struct compute_vm_task *worker, const char *source,
+                                     struct atl_error *err)
+{
+    Atoll__Qemu__V1__State *state = worker->file.main->state;
+    state->unfinished_restore = atl_arena_copy_text(&worker->arena, source);
+    worker->passes_lock = state->lock =
+        atl_arena_strdup(&worker->arena, source != NULL ? "restore" : "create");
+    return compute_vm_write_config(worker, err);
+}
+
+static enum atl_code start_imported(const struct compute_vm_live *live, struct atl_error *err)
+{
+    struct compute_vm_task *worker = live->worker;
+    struct atl_error error = {0};
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    ATL_TRY(mark_unfinished(worker, live->source, err));
+    const enum atl_code code = compute_vm_live_start(live, err);
+    if (code != ATL_OK && !compute_vm_is_active(worker) && mark_unfinished(worker, NULL, &error) != ATL_OK)
+        atl_task_warn(worker->task, "%s", error.text);
+    return code;
+}
+
+static void stop_imported(struct compute_vm_task *worker)
+{
+    struct atl_error error = {0};
+    atl_task_log(worker->task, "the VM stays locked; its volumes have all that it has written");
+    /* Unlike the kill, this lets QEMU flush the disks. */
+    (void)worker->driver->stop(worker->hypervisor, worker->spec->vmid, NULL);
+    if (compute_vm_kill_qemu(worker, &error) == ATL_OK)
+        compute_vm_release_devices(worker);
+    else
+        atl_task_warn(worker->task, "%s", error.text);
+}
+
 static enum atl_code run_guest(struct server *server, const struct compute_vm_live_import *import,
                                struct atl_error *err)
 {
@@ -186,15 +222,14 @@ static enum atl_code run_guest(struct server *server, const struct compute_vm_li
                                          .drives = import->drives,
                                          .source = "the ESXi host",
                                          .limit_bytes_s = import->job->limit_bytes_s,
+                                         .keeps_writes = true,
                                          .step = step_server,
                                          .user = server};
     atl_task_log(worker->task,
-                 "the VM starts now; keep the source off. If the import fails, the VM is removed");
+                 "the VM starts now; keep the source off. If the import fails, its changes are kept");
     enum atl_code code = start_server(server, import->job, err);
     if (code == ATL_OK)
-        code = compute_vm_lock_guest(worker, err);
-    if (code == ATL_OK)
-        code = compute_vm_live_start(&live, err);
+        code = start_imported(&live, err);
     compute_guest_release_lock(&worker->guest); /* the lock in the file protects the copy */
     if (code == ATL_OK)
         return compute_vm_live_fill(&live, err);
@@ -211,12 +246,14 @@ enum atl_code compute_vm_run_live_import(struct compute_vm_task *worker,
     struct server server = {.worker = worker, .control = {-1, -1}};
     worker->passes_lock = "create";
     enum atl_code code = run_guest(&server, import, err);
+    if (code != ATL_OK && worker->file.main->state->unfinished_restore != NULL)
+        stop_imported(worker);
     end_server(&server, code == ATL_OK);
     (void)unlink(compute_vm_socket_path(worker, "nbd-out.sock"));
     if (code == ATL_OK)
         code = compute_vm_lock_guest(worker, err);
     if (code != ATL_OK)
         return code;
-    worker->file.main->state->lock = NULL;
+    worker->file.main->state->lock = worker->file.main->state->unfinished_restore = NULL;
     return compute_vm_write_config(worker, err);
 }

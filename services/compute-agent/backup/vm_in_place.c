@@ -43,7 +43,8 @@ static enum atl_code find_present(struct compute_vm_task *worker,
     return ATL_OK;
 }
 
-const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_vm_task *worker)
+const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_vm_task *worker,
+                                                                struct compute_vm_old_state *ret_old)
 {
     const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
     const Atoll__Storage__V1__VolumeInfo **volumes =
@@ -53,6 +54,10 @@ const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_v
         atl_task_log(worker->task, COMPUTE_BACKUP_NOT_IN_PLACE "%s", error.text);
         return NULL;
     }
+    *ret_old =
+        (struct compute_vm_old_state){.unfinished_restore = worker->file.main->state->unfinished_restore,
+                                      .unfinished_drives = worker->file.main->unfinished_drives,
+                                      .tags = worker->file.main->config->tags};
     worker->file.main->state->unfinished_restore = restore->archive;
     worker->file.main->unfinished_drives = NULL;
     worker->file.main->config->tags = restore->interim_tags;
@@ -92,21 +97,35 @@ static enum atl_code open_present(struct compute_vm_mover *mover, const char *dr
                                        info->path, info->format, err);
 }
 
+static void return_to_old_state(struct compute_vm_task *worker, const struct compute_vm_old_state *old)
+{
+    struct atl_error error = {0};
+    worker->file.main->state->unfinished_restore = old->unfinished_restore;
+    worker->file.main->unfinished_drives = old->unfinished_drives;
+    worker->file.main->config->tags = old->tags;
+    atl_task_log(worker->task, "the disks are unchanged");
+    if (compute_vm_write_config(worker, &error) != ATL_OK)
+        atl_task_warn(worker->task, "cannot remove the setting unfinished-restore: %s", error.text);
+}
+
 enum atl_code compute_vm_restore_in_place(struct compute_vm_task *worker,
                                           const Atoll__Backup__V1__BackupPlace *place,
                                           const Atoll__Storage__V1__VolumeInfo *const *volumes,
-                                          bool was_unfinished, struct atl_error *err)
+                                          const struct compute_vm_old_state *old, struct atl_error *err)
 {
     const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
     COMPUTE_VM_MOVER_AT_EXIT struct compute_vm_mover mover;
     compute_vm_mover_init(&mover, worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
     pb_backup_image_job_set_in_place(mover.job, true);
-    mover.job->present = find_base(worker, was_unfinished);
+    mover.job->present = find_base(worker, old->unfinished_restore != NULL);
     if (restore->live)
         atl_task_log(worker->task, "the VM starts after the restore in place");
     for (size_t i = 0; i < restore->n_disk; i++)
         if (volumes[i] != NULL)
             ATL_TRY(open_present(&mover, restore->disk[i]->drive, volumes[i], err));
-    return compute_vm_mover_fill(&mover, err);
+    const enum atl_code code = compute_vm_mover_fill(&mover, err);
+    if (code != ATL_OK && mover.is_untouched)
+        return_to_old_state(worker, old);
+    return code;
 }

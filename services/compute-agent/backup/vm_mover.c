@@ -195,6 +195,8 @@ static void handle_line(struct compute_vm_mover *mover, const char *line)
         mover->read_bytes += strtoull(line + 6, NULL, 10);
     else if (strcmp(line, "ready") == 0)
         mover->is_ready = true;
+    else if (strcmp(line, "untouched") == 0)
+        mover->is_untouched = true;
 }
 
 static void on_output(void *user, unsigned int events)

@@ -16,6 +16,7 @@
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "pure/cluster_options.h"
+#include "pure/text.h"
 
 struct restore_op { /* in the request's arena */
     struct compute_vm_module *qemu;
@@ -26,6 +27,10 @@ struct restore_op { /* in the request's arena */
     bool is_unfinished;                     /* likewise */
     bool resumes;                           /* an interrupted restore with keep-writes */
     bool has_base;                          /* the caller may read in-place-base */
+    bool repeats;                           /* an unfinished restore of the same backup */
+    const Atoll__Backup__V1__BackupPlace *place;
+    const Atoll__Backup__V1__ImageContents *contents;
+    struct compute_nics nics; /* in the backup */
     struct compute_restore_plan plan;
     struct atl_errors errors;
     struct atl_error error;
@@ -63,6 +68,11 @@ static void check_firewall(const struct restore_op *op)
                                             "the firewall rules are not restored without VM.Config.Network"));
 }
 
+static bool keeps_guest_writes(const Atoll__Qemu__V1__CreateRequest *in)
+{
+    return in->live_restore && (!in->has_keep_writes || in->keep_writes);
+}
+
 static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
 {
     const struct compute_agent *compute = op->qemu->compute;
@@ -72,10 +82,10 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
     op->resumes = false;
     if (compute_guest_file(compute, &compute_vm_kind, vmid) == NULL)
         return check_allocate(op, err);
-    const bool keeps_writes = op->in->live_restore && op->in->keep_writes;
     const enum atl_code loaded =
         compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err);
-    op->resumes = keeps_writes && loaded == ATL_OK && compute_restore_can_resume(&file, op->in->archive);
+    op->resumes =
+        keeps_guest_writes(op->in) && loaded == ATL_OK && compute_restore_can_resume(&file, op->in->archive);
     if (!op->in->force && !op->resumes)
         return compute_guest_fail_exists(&compute_vm_kind, compute->options.node, vmid, NULL, err);
     ATL_TRY(compute_check_overwrite(compute, op->request, vmid,
@@ -88,6 +98,7 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, state->lock, err));
     op->passed_lock = state->lock;
     op->is_unfinished = state->unfinished_restore != NULL;
+    op->repeats = atl_text_is(state->unfinished_restore, op->in->archive);
     op->present = file.main->config;
     return ATL_OK;
 }
@@ -158,15 +169,6 @@ static void avoid_uuid_conflict(const struct restore_op *op)
                      twin);
 }
 
-static void warn_about_macs(const struct restore_op *op)
-{
-    const Atoll__Qemu__V1__Config *config = op->plan.config;
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL)
-            compute_backup_warn_about_mac(op->qemu->compute, op->request, op->in->vmid, config->net[i]->index,
-                                          config->net[i]->value->macaddr);
-}
-
 /* Only a user with Datastore.Allocate may exceed the limit of the backup's storage. */
 static uint64_t choose_limit(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place)
 {
@@ -213,7 +215,7 @@ static void start_task(const struct restore_op *op, const Atoll__Backup__V1__Bac
     spec->restore->archive = in->archive;
     spec->operation = pb_qemu_operation_new(arena);
     pb_qemu_restore_set_live(spec->restore, in->live_restore);
-    pb_qemu_restore_set_keeps_writes(spec->restore, in->keep_writes);
+    pb_qemu_restore_set_keeps_writes(spec->restore, keeps_guest_writes(in));
     pb_qemu_restore_set_resumes(spec->restore, op->resumes);
     if (in->in_place)
         plan_in_place(op);
@@ -247,10 +249,11 @@ static void start_task(const struct restore_op *op, const Atoll__Backup__V1__Bac
     compute_guest_create(&options, &text);
 }
 
-static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
-                        const Atoll__Backup__V1__ImageContents *contents, void *user)
+static void on_twins_searched(void *user)
 {
     struct restore_op *op = user;
+    const Atoll__Backup__V1__BackupPlace *place = op->place;
+    const Atoll__Backup__V1__ImageContents *contents = op->contents;
     struct atl_arena *arena = atl_request_arena(op->request);
     enum atl_code code = check_present(op, &op->error);
     const struct compute_restore_input input = {.contents = contents,
@@ -261,6 +264,16 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
                                                 .storage = op->in->storage,
                                                 .storage_map = op->in->storage_map,
                                                 .unique = op->in->unique};
+    const struct compute_backup_return restore = {
+        .origin = compute_backup_owner_of(place),
+        .config = contents->config,
+        .vmid = op->in->vmid,
+        .is_unique = op->in->unique,
+        .allows_other = op->in->other_guest || op->repeats,
+        .replaced =
+            op->resumes ? NULL : compute_guest_file(op->qemu->compute, &compute_vm_kind, op->in->vmid)};
+    if (code == ATL_OK)
+        code = compute_backup_check_replaced(op->qemu->compute, &restore, &op->error);
     if (code == ATL_OK)
         code = compute_restore_plan(&input, arena, &op->plan, &op->error);
     if (code == ATL_OK)
@@ -276,20 +289,26 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
             op->plan.omitted);
     if (op->present != NULL && !op->resumes && op->in->pool != NULL)
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
-    const struct compute_backup_return restore = {
-        .origin = place->vmid,
-        .config = contents->config,
-        .vmid = op->in->vmid,
-        .is_unique = op->in->unique,
-        .replaced =
-            op->resumes ? NULL : compute_guest_file(op->qemu->compute, &compute_vm_kind, op->in->vmid)};
     op->plan.restore->identity = compute_backup_choose_identity(op->request, &restore);
     check_firewall(op);
     avoid_uuid_conflict(op);
-    warn_about_macs(op);
+    compute_backup_avoid_twins(op->request, op->nics, compute_nics_of_vm(op->plan.config, arena),
+                               compute_nics_of_vm(op->in->config, arena),
+                               op->in->has_unique && !op->in->unique);
     compute_vm_normalize_tags(op->qemu, op->plan.config, arena);
     compute_vm_fill_macs(op->qemu, op->plan.config, arena);
     start_task(op, place);
+}
+
+static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
+                        const Atoll__Backup__V1__ImageContents *contents, void *user)
+{
+    struct restore_op *op = user;
+    op->place = place;
+    op->contents = contents;
+    op->nics = compute_nics_of_text(true, contents->config, atl_request_arena(op->request));
+    compute_backup_search_twins(&(const struct compute_twin_search){
+        op->qemu->compute, op->request, op->in->vmid, op->nics, on_twins_searched, op});
 }
 
 static void on_base(const Atoll__Backup__V1__BackupPlace *place,

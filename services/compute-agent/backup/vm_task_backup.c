@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "atoll/backup/v1/image.msg.h"
+#include "backup/digest.h"
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "io/fs.h"
@@ -230,6 +231,7 @@ static enum atl_code open_target(struct backup *backup, struct atl_error *err)
     const Atoll__Backup__V1__GuestBackup *spec = backup->spec;
     ATL_TRY(compute_backup_plan(worker->task, spec, "qemu", &worker->arena, &backup->place, err));
     compute_vm_mover_init(&backup->mover, worker, "backup", backup->place);
+    pb_backup_image_job_set_read_all(backup->mover.job, backup->spec->read_all);
     Atoll__Backup__V1__ImageJob *job = backup->mover.job;
     pb_backup_image_job_set_limit_kib_s(job, spec->bwlimit);
     pb_backup_image_job_set_threads(job, spec->threads);
@@ -269,10 +271,11 @@ static enum atl_code transfer(struct backup *backup, struct atl_error *err)
     if (code == ATL_OK && backup->place->repository == NULL)
         compute_archive_note_identity(backup->worker->task, backup->place->path,
                                       compute_guest_identity(&backup->worker->guest));
-    if (code == ATL_OK)
-        compute_backup_log_figures(backup->worker->task, backup->place, backup->archive.fd, mover->read_bytes,
-                                   started_at);
-    return code;
+    ATL_TRY(code);
+    compute_backup_log_figures(backup->worker->task, backup->place, backup->archive.fd, mover->read_bytes,
+                               started_at);
+    compute_archive_note_digest(backup->worker->task, backup->place);
+    return ATL_OK;
 }
 
 static enum atl_code back_up(struct compute_op *op, struct atl_error *err)

@@ -15,6 +15,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "backup/digest.h"
 #include "backup/vm_backup.h"
 #include "core/guest/restore.h"
 #include "core/guest/reverts.h"
@@ -36,7 +37,7 @@
 struct restore_task {
     struct compute_vm_task worker;                   /* must be the first member */
     const Atoll__Storage__V1__VolumeInfo **in_place; /* NULL: all disks get new volumes */
-    bool was_unfinished;
+    struct compute_vm_old_state old;
     struct atl_bin replaced; /* the entry of the guest that had the id */
     struct compute_vm_live_drives live;
 };
@@ -88,10 +89,10 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
         return compute_unfinished_drives_read(&worker->file, restore, &task->live.names, err);
     if (compute_restore_passes_lock(worker->file.main->state->lock, NULL, true))
         ATL_TRY(compute_vm_write_note(worker, "old-lock", worker->file.main->state->lock, err));
-    task->was_unfinished = worker->file.main->state->unfinished_restore != NULL;
+    const bool was_unfinished = worker->file.main->state->unfinished_restore != NULL;
     if (restore->in_place)
-        task->in_place = compute_vm_plan_in_place(worker);
-    if (task->in_place != NULL || task->was_unfinished)
+        task->in_place = compute_vm_plan_in_place(worker, &task->old);
+    if (task->in_place != NULL || was_unfinished)
         return ATL_OK;
     struct compute_bin_drop drop = {.volumes = compute_file_volumes(&worker->file, worker->spec->vmid),
                                     .before = worker->guest.file.bytes,
@@ -306,7 +307,8 @@ static bool can_keep_writes(struct compute_vm_task *worker)
             compute_disk_find(worker->spec->config, restored->drive, &worker->arena),
             compute_vm_offered_format(worker, restored->storage, "qcow2") != NULL);
         if (obstacle != NULL) {
-            atl_task_log(worker->task, "keep-writes: the VM starts after the whole restore; %s: %s",
+            atl_task_log(worker->task,
+                         "the VM starts after the whole restore, unless you give keep-writes=0; %s: %s",
                          restored->drive, obstacle);
             return false;
         }
@@ -426,6 +428,7 @@ static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
     COMPUTE_VM_MOVER_AT_EXIT struct compute_vm_mover mover = {0};
     ATL_TRY(compute_backup_locate(worker->task, restore->archive, &worker->arena, &place, err));
     atl_task_log(worker->task, "restoring '%s'", place->volid);
+    ATL_TRY(compute_archive_check_digest(worker->task, place, err));
     compute_vm_mover_init(&mover, worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
     if (restore->resumes)
@@ -433,7 +436,7 @@ static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
     for (size_t i = 0; i < restore->n_remark; i++)
         atl_task_log(worker->task, "%s", restore->remark[i]);
     if (task->in_place != NULL)
-        ATL_TRY(compute_vm_restore_in_place(worker, place, task->in_place, task->was_unfinished, err));
+        ATL_TRY(compute_vm_restore_in_place(worker, place, task->in_place, &task->old, err));
     ATL_TRY(add_volumes(task, &mover, err));
     const bool runs = task->live.names[0] != '\0' || task->live.overlay_count > 0;
     if (runs && restore->keeps_writes)

@@ -155,8 +155,6 @@ static void return_from_backup(struct bring_op *op)
     container.pool = choose_pool(op);
     container.storage = op->in->storage;
     pb_lxc_create_request_set_restore(&container, true);
-    /* With any map, a volume without a target returns to its own storage, and does not go to `local`. */
-    pb_lxc_create_request_set_storage_map(&container, op->in->storage == NULL ? "local:local" : NULL);
     call_as_user(op, &atl_rpc_lxc_v1_Lxc_Create, &container.base, node, on_return_started);
 }
 

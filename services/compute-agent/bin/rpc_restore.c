@@ -6,6 +6,7 @@
 #include "bin/bin.h"
 #include "core/bin/text.h"
 #include "core/ct/doc.h"
+#include "core/guest/twins.h"
 #include "guest/create.h"
 #include "io/random.h"
 #include "pure/lines.h"
@@ -24,6 +25,7 @@ struct restoring { /* in the request's arena */
     struct atl_bin_entry entry;
     Atoll__Bin__V1__Work *spec;
     struct compute_bin_address *addresses;
+    struct compute_nics nics;
     uint32_t vmid;
     bool is_id_taken;
     const char *pool;
@@ -128,6 +130,13 @@ static void replace_taken_addresses(const struct restoring *op)
         add_remark(op, atl_arena_format(op->arena, "%s: another guest has %s; this one gets %s",
                                         address->setting, address->value, fresh));
     }
+    for (size_t i = 0; i < op->nics.count; i++) {
+        const struct compute_nic *nic = &op->nics.items[i];
+        if (nic->conflict.ip_holder == 0)
+            continue;
+        op->spec->config = compute_nic_disconnect_in_text(op->spec->config, nic->index, op->arena);
+        add_remark(op, compute_nic_disconnect(nic, nic->conflict, op->arena));
+    }
 }
 
 /* The backups of the id are the guest's own, unless another guest has had the id since. */
@@ -211,9 +220,10 @@ static void on_guest_files(const struct atl_reply *reply, void *user)
         ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
         const ProtobufCBinaryData content = page->file[i]->content;
         op->is_id_taken |= compute_guest_vmid_from_path(page->file[i]->path) == op->vmid;
-        if (content.len > 0)
-            compute_bin_mark_taken(op->addresses,
-                                   atl_text_decode(content.data, content.len, &scratch, NULL) ?: "");
+        const char *text =
+            content.len > 0 ? atl_text_decode(content.data, content.len, &scratch, NULL) : NULL;
+        compute_bin_mark_taken(op->addresses, text ?: "");
+        compute_nics_compare(op->nics, 0, page->file[i]->path, text ?: "");
     }
 
     const Atoll__Store__V1__NextIdRequest next = pb_store_next_id_request();
@@ -300,6 +310,8 @@ enum atl_code compute_bin_restore(struct compute_agent *compute, struct atl_requ
         return atl_fail(err, ATL_E_STATE, NULL, "the configuration in entry '%s' is not text", record->id);
     op->vmid = in->has_newid ? in->newid : record->vmid;
     op->addresses = compute_bin_list_addresses(op->spec->config, arena);
+    op->nics = compute_nics_of_text(compute_guest_kind_from_text(record->type) == &compute_vm_kind,
+                                    op->spec->config, arena);
     list_guest_files(op, NULL);
     return ATL_OK;
 }

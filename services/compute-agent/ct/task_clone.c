@@ -11,6 +11,7 @@
 #include "core/ct/setup.h"
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
+#include "core/guest/twins.h"
 #include "ct/task.h"
 #include "guest/crash.h"
 #include "io/random.h"
@@ -123,6 +124,11 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
                                 &worker->arena, &op->checked, err));
     ATL_TRY(compute_ct_clone_doc(&op->checked, op->request, false, &worker->doc, err));
     compute_ct_fill_macs(worker->doc.now->config, NULL, random, worker->spec->mac_prefix, &worker->arena);
+    const struct compute_nics nics = compute_nics_of_ct(
+        op->checked.now->config->template_ ? NULL : worker->doc.now->config, &worker->arena);
+    for (char **text = compute_nics_disconnect_clone(nics, op->source.vmid, &worker->arena); *text != NULL;
+         text++)
+        atl_task_warn(worker->task, "%s", *text);
     if (op->request->snapname == NULL && !op->checked.now->config->template_)
         ATL_TRY(compute_ct_lock_shared(&worker->host, op->source.vmid, &op->source.lock_fd, err));
     return check_source(op, err);

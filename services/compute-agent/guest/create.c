@@ -88,14 +88,7 @@ static struct atl_retired read_record(const struct compute_agent *compute, uint3
     return atl_retired_read(file != NULL ? file->bytes : NULL, arena);
 }
 
-bool compute_guest_was_owned(const struct compute_agent *compute, struct atl_request *request, uint32_t vmid)
-{
-    const char *user = atl_request_principal(request)->user;
-    const struct atl_retired retired = read_record(compute, vmid, atl_request_arena(request));
-    return user != NULL && atl_list_has(&retired.owners, user);
-}
-
-/* Whoever gets the id of a deleted guest also gets its backups and volumes. */
+/* Checks the claim on the id of a deleted guest, because the new guest also gets the volumes of that id. */
 static enum atl_code claim_id(const struct compute_guest_create_options *options, struct atl_txn *txn,
                               struct atl_error *err)
 {
@@ -125,7 +118,7 @@ static enum atl_code claim_id(const struct compute_guest_create_options *options
     } else if (code == ATL_OK && retired.storages.count > 0) {
         atl_request_warn(options->request,
                          ATL_CODED("id-has-leftovers", "vmid: this id may already have backups or volumes on "
-                                                       "%s; the users of the new guest can read them"),
+                                                       "%s; the users of the new guest can read the volumes"),
                          atl_list_to_text(&retired.storages, arena));
     }
     return code;

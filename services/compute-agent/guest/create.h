@@ -39,7 +39,4 @@ struct compute_guest_create_options {
  */
 void compute_guest_create(const struct compute_guest_create_options *options, const struct atl_buf *text);
 
-/* True if the guest was deleted and the caller was one of its owners. Such a user may take the id again. */
-bool compute_guest_was_owned(const struct compute_agent *compute, struct atl_request *request, uint32_t vmid);
-
 #endif

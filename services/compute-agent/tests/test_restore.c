@@ -5,6 +5,7 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/backup.h"
 #include "core/guest/restore.h"
+#include "core/guest/twins.h"
 #include "core/vm/restore.h"
 
 #define OWN "local:100/vm-100-disk-0.qcow2"
@@ -190,6 +191,39 @@ static void a_volume_that_the_backup_lacks_outlives_the_restore(ATL_UNUSED void 
     assert_true(compute_ct_restore_keeps(present, doc.now->config, "mp2"));
 }
 
+#define NIC "net0: name=eth0,bridge=vmbr0,hwaddr=02:00:00:00:00:0A,ip=192.0.2.7/24"
+
+static void an_address_counts_only_where_another_guest_would_answer_for_it(ATL_UNUSED void **state)
+{
+    static const struct {
+        const char *path, *text;
+        uint32_t mac_holder, ip_holder;
+    } rows[] = {{"nodes/n/lxc/101.conf", NIC "\n", 101, 101},
+                {"nodes/n/lxc/101.conf", NIC ",tag=5\n", 101, 0},
+                {"nodes/n/lxc/101.conf", NIC ",link_down=1\n", 101, 0},
+                {"nodes/n/lxc/101.conf", NIC "\ntemplate: 1\n", 0, 0},
+                {"nodes/n/lxc/100.conf", NIC "\n", 0, 0},
+                {"nodes/n/lxc/101.conf", "net0: name=eth0,bridge=vmbr0,ip=192.0.2.70/24\n", 0, 0},
+                {"nodes/n/qemu-server/102.conf",
+                 "ipconfig1: ip=192.0.2.7/25\nnet1: virtio=02:00:00:00:00:0B,bridge=vmbr0\n", 0, 102}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        const struct compute_nics nics = compute_nics_of_text(false, NIC "\n", &arena);
+        compute_nics_compare(nics, 100, rows[i].path, rows[i].text);
+        assert_int_equal(compute_nic_find_conflict(nics, nics.items).mac_holder, rows[i].mac_holder);
+        assert_int_equal(compute_nic_find_conflict(nics, nics.items).ip_holder, rows[i].ip_holder);
+    }
+}
+
+static void only_the_present_setting_is_disconnected(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    assert_string_equal(compute_nic_disconnect_in_text("#net1: a\nnet1: b\n[s]\nnet1: b\n", 1, &arena),
+                        "#net1: a\nnet1: b,link_down=1\n[s]\nnet1: b\n");
+    assert_string_equal(compute_nic_disconnect_in_text("net1: b,link_down=0,tag=2\n", 1, &arena),
+                        "net1: b,link_down=1,tag=2\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -202,6 +236,8 @@ int main(void)
         cmocka_unit_test(only_equal_private_volumes_of_a_container_are_reused),
         cmocka_unit_test(a_backup_marks_each_volume_that_it_includes),
         cmocka_unit_test(a_volume_that_the_backup_lacks_outlives_the_restore),
+        cmocka_unit_test(an_address_counts_only_where_another_guest_would_answer_for_it),
+        cmocka_unit_test(only_the_present_setting_is_disconnected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

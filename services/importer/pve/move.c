@@ -470,6 +470,22 @@ static enum atl_code begin_move(struct move_op *op, bool *ret_runs, struct atl_e
     return store_note(op, true, err);
 }
 
+/* A failed restore leaves a guest only if the guest has run, or if another guest has taken the id. */
+static bool has_run_here(const struct move_op *op)
+{
+    return op->move->way == IMPORTER_BY_BACKUP && check_absent(op, NULL) == ATL_E_EXISTS;
+}
+
+/* The source must not start, because it lacks what the guest has written here. */
+static void keep_unfinished(const struct move_op *op)
+{
+    op->worker->is_unsettled = true;
+    atl_task_warn_undone(op->worker->task,
+                         "guest %s may have written data here, so it stays locked on the source; repeat the "
+                         "restore of '%s' here, or delete the guest here; then run the import again",
+                         op->move->vmid, op->archive);
+}
+
 static enum atl_code run_move(struct move_op *op, struct atl_error *err)
 {
     bool runs = false;
@@ -491,6 +507,8 @@ static enum atl_code run_move(struct move_op *op, struct atl_error *err)
             op->worker->task,
             "guest %s may still arrive, so it stays locked on the source; run the import again",
             op->move->vmid);
+    else if (code != ATL_OK && !is_here && has_run_here(op))
+        keep_unfinished(op);
     else if (code != ATL_OK)
         undo_move(op, is_here);
     return code;

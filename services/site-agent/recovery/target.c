@@ -42,6 +42,8 @@ static enum atl_code restore_vm(const struct site_guest_run *guest_run, const st
     pb_qemu_create_request_set_archive(request, guest_run->backup);
     pb_qemu_create_request_set_storage_map(request, restore->storage_map);
     request->has_force = request->force = restore->is_over_copy;
+    request->has_other_guest = request->other_guest =
+        restore->is_over_copy; /* the survey has checked the copy */
     request->has_in_place = request->in_place = restore->is_over_copy;
     pb_qemu_create_request_set_in_place_base(request, restore->is_over_copy ? guest_run->copied : NULL);
     request->has_live_restore = request->live_restore = restore->is_live;
@@ -65,6 +67,8 @@ static enum atl_code restore_container(const struct site_guest_run *guest_run, c
     pb_lxc_create_request_set_restore(request, true);
     pb_lxc_create_request_set_storage_map(request, restore->storage_map);
     request->has_force = request->force = restore->is_over_copy;
+    request->has_other_guest = request->other_guest =
+        restore->is_over_copy; /* the survey has checked the copy */
     request->has_in_place = request->in_place = restore->is_over_copy;
 
     request->config = (void *)restore->devices;

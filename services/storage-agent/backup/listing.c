@@ -6,7 +6,10 @@
 #include "backup/listing.h"
 #include "pure/archive_name.h"
 #include "pure/array.h"
-#include "pure/retired.h"
+#include "pure/backup_jobs.h"
+#include "pure/former_guest.h"
+#include "pure/storage_types.h"
+#include "tree/bin.h"
 
 enum { PROTECTED_DEFAULT = 5 };
 
@@ -34,10 +37,49 @@ static void add_present_guest(const char *path, const struct atl_file *file, voi
     storage_present_guests_add(&search->found, guest, arena);
 }
 
+static void add_deleted(struct guest_search *search, const char *identity, int64_t time, bool is_in_bin)
+{
+    struct atl_arena *arena = &search->job->arena;
+    if (identity == NULL)
+        return;
+    Atoll__Storage__V1__DeletedGuest *guest = pb_storage_deleted_guest_new(arena);
+    guest->identity = atl_arena_strdup(arena, identity);
+    guest->time = time;
+    pb_storage_deleted_guest_set_is_in_bin(guest, is_in_bin);
+    storage_deleted_guests_add(&search->found, guest, arena);
+}
+
+static void add_former_guests(const char *path, const struct atl_file *file, void *user)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    struct guest_search *search = user;
+    if (search->vmid != 0 && atl_retired_vmid(path) != search->vmid)
+        return;
+    const struct atl_retired record = atl_retired_read(file->bytes, &scratch);
+    for (size_t i = 0; i < record.guests.count; i++) {
+        const struct atl_former_guest former = atl_former_guest_read(record.guests.items[i], &scratch);
+        add_deleted(search, former.identity, former.time, false);
+    }
+}
+
+static void add_binned_guests(struct guest_search *search)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    const struct atl_bin bin = atl_bin_from_cache(search->job->agent->tree_cache, &scratch);
+    for (size_t i = 0; i < bin.count; i++) {
+        const Atoll__Bin__V1__Record *record = bin.items[i].record;
+        if (!atl_bin_is_volume(record) && record->config.len > 0)
+            add_deleted(search, atl_guest_identity_read(record->config.data, record->config.len, 0, &scratch),
+                        record->time, true);
+    }
+}
+
 struct storage_present_guests storage_find_present_guests(struct storage_job *job, uint32_t vmid)
 {
     struct guest_search search = {.job = job, .vmid = vmid};
     atl_tree_cache_each(job->agent->tree_cache, "nodes/", add_present_guest, &search);
+    atl_tree_cache_each(job->agent->tree_cache, ATL_RETIRED_FOLDER, add_former_guests, &search);
+    add_binned_guests(&search);
     return search.found;
 }
 
@@ -62,7 +104,7 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     time_t when = (time_t)info->ctime;
     backup.volid = storage_volume_to_text(volume, backups->arena);
     backup.local_time = info->ctime + (localtime_r(&when, &local) != NULL ? local.tm_gmtoff : 0);
-    if (info->protected || (backups->only_former ? origin.has_guest : origin.is_of_other))
+    if (info->protected || (!backups->only_former && origin.is_of_other))
         backup.mark = STORAGE_PROTECTED;
     else if (!storage_volume_is_store_backup(volume) &&
              !(atl_archive_name_parse(volume->file, &name) && name.standard))
@@ -78,6 +120,8 @@ enum atl_code storage_backups_list(struct storage_backups *backups, const char *
     ATL_TRY(atl_retention_parse(retention, &rules, err));
     ATL_TRY(backups->driver->activate(backups->storage, err));
     ATL_TRY(backups->driver->list(backups->storage, STORAGE_BACKUP, backups->vmid, add_backup, backups, err));
+    if (backups->only_former)
+        storage_prune_spare_living(&backups->guests, backups->items, backups->count);
     storage_prune_mark(&rules, backups->items, backups->count);
     for (size_t i = 0; i < backups->count && backups->keeps_none; i++)
         if (backups->items[i].mark == STORAGE_KEEP)
@@ -120,4 +164,24 @@ enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_lim
                     "guest %" PRIu32 " already has %" PRId64
                     " protected backups on storage '%s'; max-protected-backups is %" PRId64,
                     job->volume.vmid, count, job->storage->id, limit);
+}
+
+enum atl_code storage_check_backup_jobs(struct storage_job *job, const struct storage_definition *storage,
+                                        const Atoll__Storage__V1__UpdateRequest *update)
+{
+    const struct atl_file *jobs = atl_tree_cache_get(job->agent->tree_cache, "jobs.cfg");
+    const struct atl_list deleted = atl_list_from_text(update->delete_, &job->arena);
+    const char *content = update->config != NULL ? update->config->content : NULL;
+    if (content == NULL && atl_list_has(&deleted, "content"))
+        content = atl_storage_type_of(storage->type_name)->default_contents;
+    const struct atl_list contents = atl_list_from_text(content, &job->arena);
+    if (content == NULL || jobs == NULL || atl_list_has(&contents, "backup") ||
+        !storage_supports_content(storage, STORAGE_BACKUP))
+        return ATL_OK;
+    const char *name = atl_backup_job_find(jobs->bytes, jobs->size, storage->id, &job->arena);
+    return name == NULL
+               ? ATL_OK
+               : atl_fail(&job->err, ATL_E_INVALID, "content",
+                          "job '%s' needs the content backup on storage '%s'; change or delete the job first",
+                          name, storage->id);
 }

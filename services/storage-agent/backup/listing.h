@@ -7,7 +7,7 @@
 #include "core/prune.h"
 #include "storage.h"
 
-/* Lists the guests in the job's arena. vmid 0: all. Call it in the loop. */
+/* Lists the present and the deleted guests in the job's arena. vmid 0: all. Call it in the loop. */
 struct storage_present_guests storage_find_present_guests(struct storage_job *job, uint32_t vmid);
 
 struct storage_backups {
@@ -38,6 +38,11 @@ ATL_MUST_CHECK enum atl_code storage_backups_remove(const struct storage_backups
  * lacks Datastore.Allocate, so the default is 5. Errors: ATL_E_LIMIT.
  */
 ATL_MUST_CHECK enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited);
+
+/* Refuses a change that takes the content backup from the storage of a job. Call it in the loop. */
+ATL_MUST_CHECK enum atl_code storage_check_backup_jobs(struct storage_job *job,
+                                                       const struct storage_definition *storage,
+                                                       const Atoll__Storage__V1__UpdateRequest *update);
 
 void storage_serve_inventory(struct storage_agent *agent); /* rpc_inventory.c */
 void storage_serve_pruning(struct storage_agent *agent);   /* rpc_prune.c */

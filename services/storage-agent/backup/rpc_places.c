@@ -5,6 +5,7 @@
 #include "atoll/backup/v1/place.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
+#include "backup/rights.h"
 #include "backup/server.h"
 #include "bus/handlers.h"
 
@@ -43,11 +44,8 @@ static void describe_place(struct storage_job *job, const struct storage_info *i
     pb_backup_backup_place_set_time(place, time);
     if (job->volume.vmid != 0)
         pb_backup_backup_place_set_vmid(place, job->volume.vmid);
-    if (info != NULL) {
+    if (info != NULL)
         pb_backup_backup_place_set_size(place, info->size_bytes);
-        pb_backup_backup_place_set_is_damaged(place, strcmp(info->verified, "failed") == 0);
-        place->identity = info->identity[0] != '\0' ? atl_arena_strdup(&job->arena, info->identity) : NULL;
-    }
     uint64_t limit = storage_bandwidth_limit(job->storage, STORAGE_RESTORING, 0);
     if (limit != 0)
         pb_backup_backup_place_set_restore_bwlimit(place, (double)limit / 1024);
@@ -91,8 +89,25 @@ static void locate_backup(struct storage_job *job)
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK)
         job->code = job->driver->inspect(job->storage, &job->volume, &info, &job->err);
-    if (job->code == ATL_OK)
-        describe_place(job, &info, info.ctime);
+    if (job->code != ATL_OK)
+        return;
+    const struct storage_backup backup = storage_describe_backup(job, &info);
+    job->extra = atl_arena_copy(&job->arena, &backup, sizeof backup);
+    describe_place(job, &info, info.ctime);
+}
+
+static void answer_located(struct storage_job *job)
+{
+    if (job->code == ATL_OK) {
+        Atoll__Backup__V1__BackupPlace *place = (void *)job->output;
+        const struct atl_backup_owner owner =
+            storage_inventory_find_owner(storage_read_owners(job, job->volume.vmid), job->extra);
+        place->owner = pb_backup_backup_owner_new(&job->arena);
+        pb_backup_backup_owner_set_is_former(place->owner, owner.is_former);
+        pb_backup_backup_owner_set_pool(place->owner, owner.pool);
+        pb_backup_backup_owner_set_users(place->owner, owner.users);
+    }
+    answer_place(job);
 }
 
 static void handle_locate(struct storage_agent *agent, struct atl_request *request,
@@ -101,7 +116,7 @@ static void handle_locate(struct storage_agent *agent, struct atl_request *reque
     struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
-    job->finish = answer_place;
+    job->finish = answer_located;
     submit_on_backup(job, in->volid, locate_backup);
 }
 

@@ -3,6 +3,7 @@
 #include "atoll/storage/v1/job.msg.h"
 #include "atoll/storage/v1/prune.msg.h"
 #include "backup/listing.h"
+#include "backup/rights.h"
 #include "bus/handlers.h"
 #include "pure/codec.h"
 #include "pure/text.h"
@@ -28,7 +29,7 @@ static struct storage_backups select_backups(struct storage_job *job)
                                     .keeps_none = prune->former && prune->prune_backups == NULL};
 }
 
-/* The guests of another site count as former ones, and a recovery plan needs their backups. */
+/* A guest that was deleted here may live at the other site, and a recovery plan needs its backups. */
 static enum atl_code check_no_plan(struct storage_job *job)
 {
     const struct atl_file *file = atl_tree_cache_get(job->agent->tree_cache, "recovery.cfg");
@@ -67,15 +68,30 @@ static struct storage_job *begin_job(struct storage_agent *agent, struct atl_req
     return NULL;
 }
 
-/* Without a guest, only Datastore.Allocate passes this check. */
+/*
+ * Without a guest, only Datastore.Allocate passes this check. The same holds for the free id of a deleted
+ * guest, because a prune spares the backups of former guests only while another guest has their id.
+ */
 static enum atl_code check_guest(struct storage_job *job, uint32_t vmid, struct atl_error *err)
 {
     struct storage_volume volume = {.content = STORAGE_BACKUP, .vmid = vmid};
     (void)atl_copy(volume.storage, sizeof volume.storage, job->storage->id);
-    if (vmid == 0 && !storage_job_may_allocate(job, job->storage->id))
+    if (storage_job_may_allocate(job, job->storage->id))
+        return ATL_OK;
+    if (vmid == 0)
         return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/storage/%s, Datastore.Allocate)",
                         job->storage->id);
-    return storage_job_may_see(job, &volume, err);
+    ATL_TRY(storage_job_may_see(job, &volume, err));
+    if (storage_find_present_guests(job, vmid).count > 0)
+        return ATL_OK;
+    const struct atl_file *record =
+        atl_tree_cache_get(job->agent->tree_cache, atl_retired_path(vmid, &job->arena));
+    if (record == NULL || atl_retired_read(record->bytes, &job->arena).guests.count == 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_DENIED, NULL,
+                    "Permission check failed (/storage/%s, Datastore.Allocate): guest %" PRIu32
+                    " was deleted",
+                    job->storage->id, vmid);
 }
 
 static void list_marked(struct storage_job *job)
@@ -86,11 +102,12 @@ static void list_marked(struct storage_job *job)
 static void answer_preview(struct storage_job *job)
 {
     const struct storage_backups *backups = job->extra;
+    struct storage_inventory *owners = storage_read_owners(job, backups->vmid);
     Atoll__Storage__V1__PreviewPruneReply *reply = pb_storage_preview_prune_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__PruneRow *, backups->count + 1);
     for (size_t i = 0; i < backups->count; i++) {
         const struct storage_backup *backup = &backups->items[i];
-        if (check_guest(job, backup->vmid, NULL) != ATL_OK)
+        if (storage_check_backup(job, owners, backup, NULL) != ATL_OK)
             continue;
         Atoll__Storage__V1__PruneRow *row = pb_storage_prune_row_new(&job->arena);
         row->volid = atl_arena_strdup(&job->arena, backup->volid);
@@ -139,6 +156,8 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
     const struct storage_backups selected = select_backups(job);
     spec.guest = selected.guests.items;
     spec.n_guest = selected.guests.count;
+    spec.deleted = selected.guests.deleted.items;
+    spec.n_deleted = selected.guests.deleted.count;
     pb_storage_prune_job_set_only_former(&spec, selected.only_former);
     pb_storage_prune_job_set_keeps_none(&spec, selected.keeps_none);
     pb_storage_prune_job_set_vmid(&spec, prune->vmid);
@@ -198,6 +217,8 @@ static enum atl_code mark_for_task(struct atl_task *task, struct atl_arena *aren
                                         .keeps_none = job->keeps_none};
     for (size_t i = 0; i < job->n_guest; i++)
         storage_present_guests_add(&backups->guests, job->guest[i], arena);
+    for (size_t i = 0; i < job->n_deleted; i++)
+        storage_deleted_guests_add(&backups->guests, job->deleted[i], arena);
     if (job->keeps_none)
         atl_task_log(task, "removing the backups of former guests");
     else

@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/upload.atl.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
+#include "backup/rights.h"
 #include "bus/handlers.h"
 #include "content/alias.h"
 #include "content/volume_tasks.h"
@@ -345,6 +346,20 @@ static void mark_former(struct storage_job *job, Atoll__Storage__V1__ListContent
     reply->n_entry = kept;
 }
 
+/* owners: NULL until the first backup needs them. */
+static bool may_list(struct storage_job *job, size_t index, struct storage_inventory **owners)
+{
+    const struct content *content = job->extra;
+    const struct storage_volume *volume = &content->volumes[index];
+    const Atoll__Storage__V1__ContentRow *row = content->rows[index];
+    if (volume->content != STORAGE_BACKUP || storage_job_may_allocate(job, volume->storage))
+        return storage_job_may_see(job, volume, NULL) == ATL_OK;
+    const struct storage_backup backup = {
+        .kind = row->subtype, .vmid = row->vmid, .identity = row->identity, .time = row->ctime};
+    *owners = *owners ?: storage_read_owners(job, content->vmid);
+    return storage_check_backup(job, *owners, &backup, NULL) == ATL_OK;
+}
+
 static void on_content_listed(struct storage_job *job)
 {
     const struct content *content = job->extra;
@@ -354,10 +369,11 @@ static void on_content_listed(struct storage_job *job)
     }
     Atoll__Storage__V1__ListContentReply *reply = pb_storage_list_content_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__ContentRow *, content->count + 1);
+    struct storage_inventory *owners = NULL;
     bool has_identity = false;
     for (size_t i = 0; i < content->count; i++) {
         has_identity = has_identity || content->rows[i]->identity != NULL;
-        if (storage_job_may_see(job, &content->volumes[i], NULL) == ATL_OK)
+        if (may_list(job, i, &owners))
             reply->entry[reply->n_entry++] = content->rows[i];
     }
     if (has_identity)
@@ -480,18 +496,21 @@ static void get_volume(struct storage_job *job)
     job->output = &reply->base;
 }
 
+static void submit_get(struct storage_job *job)
+{
+    storage_job_submit(job, get_volume);
+}
+
 static void rpc_get_volume(struct storage_agent *agent, struct atl_request *request,
                            const Atoll__Storage__V1__GetVolumeRequest *get)
 {
     struct storage_job *job = storage_job_new(agent, request, &get->base, get->node);
     if (job == NULL)
         return;
-    if (storage_job_volume(job, get->storage, get->volume, "volume") == ATL_OK)
-        job->code = storage_job_may_see(job, &job->volume, &job->err);
-    if (job->code != ATL_OK)
+    if (storage_job_volume(job, get->storage, get->volume, "volume") != ATL_OK)
         storage_job_fail(job);
     else
-        storage_job_submit(job, get_volume);
+        storage_job_permit_volume(job, submit_get);
 }
 
 static void update_volume(struct storage_job *job)
@@ -508,31 +527,23 @@ static void update_volume(struct storage_job *job)
     job->output = &nothing->base;
 }
 
+static void submit_update(struct storage_job *job)
+{
+    const bool is_limited = !storage_job_may_allocate(job, job->volume.storage);
+    job->extra = atl_arena_copy(&job->arena, &is_limited, sizeof is_limited);
+    storage_job_submit(job, update_volume);
+}
+
 static void rpc_update_volume(struct storage_agent *agent, struct atl_request *request,
                               const Atoll__Storage__V1__UpdateVolumeRequest *update)
 {
     struct storage_job *job = storage_job_new(agent, request, &update->base, update->node);
     if (job == NULL)
         return;
-    bool *is_limited = atl_arena_new(&job->arena, bool);
-    job->extra = is_limited;
-    if (storage_job_volume(job, update->storage, update->volume, "volume") == ATL_OK) {
-        job->code = storage_job_may_see(job, &job->volume, &job->err);
-        *is_limited = !storage_job_may_allocate(job, job->volume.storage);
-    }
-    if (job->code != ATL_OK)
+    if (storage_job_volume(job, update->storage, update->volume, "volume") != ATL_OK)
         storage_job_fail(job);
     else
-        storage_job_submit(job, update_volume);
-}
-
-/* Removing a guest's backup needs the same privilege as seeing it. Other volumes need Datastore.Allocate. */
-static enum atl_code may_remove(struct storage_job *job)
-{
-    static const char *const allocate[] = {"Datastore.Allocate", NULL};
-    if (job->volume.content == STORAGE_BACKUP && job->volume.vmid != 0)
-        return storage_job_may_see(job, &job->volume, &job->err);
-    return require_privilege(job, acl_path(job, job->volume.storage), allocate, &job->err);
+        storage_job_permit_volume(job, submit_update);
 }
 
 /*
@@ -628,16 +639,10 @@ static void start_removal(struct storage_job *job)
     storage_job_free(job);
 }
 
-static void rpc_delete_volume(struct storage_agent *agent, struct atl_request *request,
-                              const Atoll__Storage__V1__DeleteVolumeRequest *remove)
+static void check_removal(struct storage_job *job)
 {
-    struct storage_job *job = storage_job_new(agent, request, &remove->base, remove->node);
-    if (job == NULL)
-        return;
-    if (storage_job_volume(job, remove->storage, remove->volume, "volume") == ATL_OK)
-        job->code = may_remove(job);
-    if (job->code == ATL_OK)
-        job->code = storage_check_may_delete(job->storage, &job->err);
+    struct atl_request *request = job->request;
+    job->code = storage_check_may_delete(job->storage, &job->err);
     const char *volid = storage_volume_to_text(&job->volume, &job->arena);
     const struct storage_use *use = job->code == ATL_OK ? storage_job_find_use(job, true) : NULL;
     /* Clients replace an ISO image by deleting and uploading it, also while it is in a drive. */
@@ -657,6 +662,23 @@ static void rpc_delete_volume(struct storage_agent *agent, struct atl_request *r
         storage_job_submit(job, check_aliases);
     else
         start_removal(job);
+}
+
+/* Removing a guest's backup needs the same privilege as seeing it. Other volumes need Datastore.Allocate. */
+static void rpc_delete_volume(struct storage_agent *agent, struct atl_request *request,
+                              const Atoll__Storage__V1__DeleteVolumeRequest *remove)
+{
+    static const char *const allocate[] = {"Datastore.Allocate", NULL};
+    struct storage_job *job = storage_job_new(agent, request, &remove->base, remove->node);
+    if (job == NULL)
+        return;
+    if (storage_job_volume(job, remove->storage, remove->volume, "volume") == ATL_OK &&
+        (job->volume.content != STORAGE_BACKUP || job->volume.vmid == 0))
+        job->code = require_privilege(job, acl_path(job, job->volume.storage), allocate, &job->err);
+    if (job->code != ATL_OK)
+        storage_job_fail(job);
+    else
+        storage_job_permit_volume(job, check_removal);
 }
 
 ATL_HANDLERS(storage_v1_Storage, struct storage_agent, .List = storage_rpc_list, .Create = storage_rpc_create,

@@ -93,18 +93,21 @@ bool storage_inventory_may_read(struct atl_subject *subject, const char *storage
            has_privilege(subject, "/storage/", storage, "Datastore.Allocate");
 }
 
-static bool may_see_former(struct atl_subject *subject, const struct inventory_id *id, const char *number,
-                           const struct atl_former_guest *former)
+/* former NULL: the guest that has the id. */
+static struct atl_backup_owner describe_owner(const struct inventory_id *id,
+                                              const struct atl_former_guest *former, struct atl_arena *arena)
 {
-    const char *pool = former->pool;
-    const bool is_last = is_last_former(id, former);
-    if (id->type == NULL && is_last && atl_list_has(&id->record.owners, subject->user) &&
-        (has_privilege(subject, "/vms/", number, "VM.Allocate") ||
-         (pool != NULL && has_privilege(subject, "/pool/", pool, "VM.Allocate"))))
-        return true;
-    return has_privilege(subject, "/vms/", number, "VM.Backup") &&
-           (pool == NULL || has_privilege(subject, "/pool/", pool, "VM.Backup") ||
-            has_privilege(subject, "/vms", "", "VM.Backup"));
+    if (former == NULL)
+        return (struct atl_backup_owner){.vmid = id->vmid};
+    const bool is_recorded = former->time != 0;
+    const char *last_owners = is_last_former(id, former) && (is_recorded || id->type == NULL)
+                                  ? atl_list_to_text(&id->record.owners, arena)
+                                  : NULL;
+    /* The backups of another cluster go by their id while that is free. */
+    return (struct atl_backup_owner){.vmid = id->vmid,
+                                     .is_former = is_recorded || id->type != NULL,
+                                     .pool = former->pool,
+                                     .users = former->owners ?: last_owners};
 }
 
 /* --- the guest of a backup --- */
@@ -130,14 +133,14 @@ static void describe_guest(struct storage_inventory *inventory, const struct inv
         known = atl_former_guest_from_file(id->type, id->file, id->file_size, inventory->arena);
         known.pool = pool != NULL ? pool->id : NULL;
         pb_backup_inventory_row_set_state(facts, "present");
-        guest->is_visible = has_privilege(subject, "/vms/", number, "VM.Backup");
     } else {
         known = *former;
         const bool lives = atl_map_get(&inventory->identities, former->identity) != NULL;
         pb_backup_inventory_row_set_state(facts, id->vmid == 0 ? "unnamed" : lives ? "restored" : "deleted");
         facts->has_id_taken = facts->id_taken = id->type != NULL;
-        guest->is_visible = id->vmid != 0 && may_see_former(subject, id, number, former);
     }
+    const struct atl_backup_owner owner = describe_owner(id, former, inventory->arena);
+    guest->is_visible = id->vmid != 0 && atl_backup_owner_check(&owner, subject, false, NULL) == ATL_OK;
 
     facts->has_vmid = id->vmid != 0;
     facts->vmid = id->vmid;
@@ -184,23 +187,39 @@ static const struct atl_former_guest *find_former(const struct inventory_id *id,
     return NULL;
 }
 
+/* Returns NULL for the guest that has the id, and `saved` with the time 0 for a guest without a record. */
+static const struct atl_former_guest *find_origin(const struct inventory_id *id,
+                                                  struct atl_former_guest *saved)
+{
+    const struct atl_former_guest *former = find_former(id, saved);
+    const enum atl_guest_match match = atl_guest_identity_compare(saved->identity, id->identity);
+    const bool has_returned =
+        former != NULL && atl_guest_identity_compare(former->identity, id->identity) == ATL_GUEST_SAME;
+    /* A restore clears the record's time, and is taken for the return of the last guest. */
+    const bool is_recent = saved->time > id->record.time && (former == NULL || is_last_former(id, former));
+    if (match == ATL_GUEST_SAME || has_returned ||
+        (match == ATL_GUEST_UNSURE && id->type != NULL && atl_text_is(saved->type, id->type) && is_recent))
+        return NULL;
+    saved->time = 0;
+    return former ?: saved;
+}
+
 static struct inventory_guest *find_guest_of(struct storage_inventory *inventory,
                                              const Atoll__Storage__V1__ContentRow *backup)
 {
     const struct inventory_id *id = require_id(inventory, backup->vmid);
     struct atl_former_guest saved = {
         .type = backup->subtype, .identity = backup->identity, .time = backup->ctime};
-    const struct atl_former_guest *former = find_former(id, &saved);
-    const enum atl_guest_match match = atl_guest_identity_compare(saved.identity, id->identity);
-    const bool has_returned =
-        former != NULL && atl_guest_identity_compare(former->identity, id->identity) == ATL_GUEST_SAME;
-    /* A restore clears the record's time, and is taken for the return of the last guest. */
-    const bool is_recent = saved.time > id->record.time && (former == NULL || is_last_former(id, former));
-    if (match == ATL_GUEST_SAME || has_returned ||
-        (match == ATL_GUEST_UNSURE && id->type != NULL && atl_text_is(saved.type, id->type) && is_recent))
-        return require_guest(inventory, id, NULL);
-    saved.time = 0;
-    return require_guest(inventory, id, former ?: &saved);
+    return require_guest(inventory, id, find_origin(id, &saved));
+}
+
+struct atl_backup_owner storage_inventory_find_owner(struct storage_inventory *inventory,
+                                                     const struct storage_backup *backup)
+{
+    const struct inventory_id *id = require_id(inventory, backup->vmid);
+    struct atl_former_guest saved = {
+        .type = backup->kind, .identity = backup->identity, .time = backup->time};
+    return describe_owner(id, find_origin(id, &saved), inventory->arena);
 }
 
 /* --- backups and the bin --- */

@@ -1,16 +1,17 @@
 /*
  * Sorts the backups of all storages by their guests, and decides what a user sees of them.
  *
- * The user needs a right on the storage. Datastore.Allocate there shows everything. Otherwise a guest needs
- * VM.Backup on its id. A deleted guest of a pool also needs a right on that pool, so the next tenant with the
- * id sees nothing of it. The owners of the last guest of a free id see it while they may create it again.
+ * The user needs a right on the storage. Datastore.Allocate there shows everything. Otherwise
+ * atl_backup_owner_check() decides, so the next tenant with the id of a deleted guest sees nothing of it.
  */
 #ifndef STORAGE_CORE_INVENTORY_H
 #define STORAGE_CORE_INVENTORY_H
 
 #include "atoll/backup/v1/inventory.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
+#include "core/prune.h"
 #include "pure/bin.h"
+#include "pure/former_guest.h"
 #include "pure/map.h"
 
 /* Add all files first, then the backups, then the bin. It borrows all arguments. */
@@ -34,6 +35,10 @@ bool storage_inventory_may_read(struct atl_subject *subject, const char *storage
 /* Takes the files of guests and the records of retired ids, and ignores others. */
 void storage_inventory_add_file(struct storage_inventory *inventory, const char *path, const char *bytes,
                                 size_t size);
+
+/* Finds the guest of a backup. This needs only the arena and the files. */
+struct atl_backup_owner storage_inventory_find_owner(struct storage_inventory *inventory,
+                                                     const struct storage_backup *backup);
 
 struct storage_inventory_source {
     char *storage;

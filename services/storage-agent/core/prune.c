@@ -19,22 +19,52 @@ void storage_present_guests_add(struct storage_present_guests *guests,
         atl_map_put(&guests->by_key, guest->identity, guest, arena);
 }
 
+void storage_deleted_guests_add(struct storage_present_guests *guests,
+                                Atoll__Storage__V1__DeletedGuest *guest, struct atl_arena *arena)
+{
+    Atoll__Storage__V1__DeletedGuest *known = atl_map_get(&guests->deleted.by_identity, guest->identity);
+    if (known == NULL) {
+        ATL_PUSH(arena, &guests->deleted, guest);
+        atl_map_put(&guests->deleted.by_identity, guest->identity, guest, arena);
+        return;
+    }
+    known->time = known->time > guest->time ? known->time : guest->time;
+    known->has_is_in_bin = known->is_in_bin = known->is_in_bin || guest->is_in_bin;
+}
+
 struct storage_backup_origin storage_backup_origin_of(const struct storage_present_guests *guests,
                                                       const struct storage_backup *backup)
 {
     char id[ATL_NUMBER_MAX];
     (void)atl_uint_to_text(backup->vmid, id);
     const Atoll__Storage__V1__PresentGuest *holder = atl_map_get(&guests->by_key, id);
-    const bool has_guest = atl_map_get(&guests->by_key, backup->identity) != NULL;
     if (holder == NULL)
-        return (struct storage_backup_origin){.is_former = backup->identity != NULL, .has_guest = has_guest};
+        return (struct storage_backup_origin){
+            .is_former = atl_map_get(&guests->deleted.by_identity, backup->identity) != NULL};
 
     const enum atl_guest_match match = atl_guest_identity_compare(backup->identity, holder->identity);
     return (struct storage_backup_origin){.is_former = match == ATL_GUEST_OTHER,
                                           .is_of_other =
                                               match == ATL_GUEST_OTHER ||
-                                              (match == ATL_GUEST_UNSURE && backup->time <= holder->time),
-                                          .has_guest = has_guest};
+                                              (match == ATL_GUEST_UNSURE && backup->time <= holder->time)};
+}
+
+void storage_prune_spare_living(const struct storage_present_guests *guests, struct storage_backup *backups,
+                                size_t count)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_map alive = {
+        0}; /* a guest that has moved to another cluster makes backups after its deletion */
+    for (size_t i = 0; i < count; i++) {
+        const char *identity = backups[i].identity;
+        const Atoll__Storage__V1__DeletedGuest *deleted = atl_map_get(&guests->deleted.by_identity, identity);
+        if (identity != NULL && (deleted == NULL || deleted->is_in_bin || backups[i].time > deleted->time ||
+                                 atl_map_get(&guests->by_key, identity) != NULL))
+            atl_map_put(&alive, identity, &backups[i], &arena);
+    }
+    for (size_t i = 0; i < count; i++)
+        if (backups[i].identity == NULL || atl_map_get(&alive, backups[i].identity) != NULL)
+            backups[i].mark = STORAGE_PROTECTED;
 }
 
 const char *storage_mark_to_text(enum storage_mark mark)

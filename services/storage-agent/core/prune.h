@@ -28,17 +28,31 @@ struct storage_present_guests {
     size_t count;
     size_t capacity;
     struct atl_map by_key;
+    struct {
+        Atoll__Storage__V1__DeletedGuest **items;
+        size_t count;
+        size_t capacity;
+        struct atl_map by_identity;
+    } deleted;
 };
+void storage_deleted_guests_add(struct storage_present_guests *guests,
+                                Atoll__Storage__V1__DeletedGuest *guest, struct atl_arena *arena);
 void storage_present_guests_add(struct storage_present_guests *guests,
                                 Atoll__Storage__V1__PresentGuest *guest, struct atl_arena *arena);
 
 struct storage_backup_origin {
-    bool is_former;   /* by its identity: its guest no longer has this id */
+    bool is_former;   /* this cluster has deleted its guest, or a guest with another identity has the id */
     bool is_of_other; /* than the guest that has the id now; for a backup without an identity, by its time */
-    bool has_guest;   /* under any id */
 };
 struct storage_backup_origin storage_backup_origin_of(const struct storage_present_guests *guests,
                                                       const struct storage_backup *backup);
+
+/*
+ * Protects all backups except those that a prune of former guests may remove: this cluster has recorded the
+ * deletion of their identity, and their guest is neither in the bin, nor back, nor alive in another cluster.
+ */
+void storage_prune_spare_living(const struct storage_present_guests *guests, struct storage_backup *backups,
+                                size_t count);
 
 const char *storage_mark_to_text(enum storage_mark mark);
 

@@ -11,7 +11,7 @@
 #include "io/lock.h"
 #include "pure/archive_name.h"
 
-/* Sidecar of a backup: "FILE.notes", "FILE.protected", "FILE.identity". */
+/* Sidecar of a backup: "FILE.notes", "FILE.protected", "FILE.identity", "FILE.sha256". */
 static void sidecar_name(char *name, size_t size, const struct storage_volume *volume, const char *kind)
 {
     (void)snprintf(name, size, "%s.%s", volume->file, kind);
@@ -89,6 +89,8 @@ static enum atl_code remove_file(int folder, const struct storage_volume *volume
         sidecar_name(name, sizeof name, volume, "notes");
         (void)files_unlinkat(folder, name, 0); /* most backups have no notes */
         sidecar_name(name, sizeof name, volume, ATL_ARCHIVE_IDENTITY);
+        (void)files_unlinkat(folder, name, 0);
+        sidecar_name(name, sizeof name, volume, ATL_ARCHIVE_DIGEST);
         (void)files_unlinkat(folder, name, 0);
         dir_remove_log(folder, volume);
     }

@@ -13,7 +13,7 @@ struct search_op {                /* in the request's arena */
     const char *guest; /* may be NULL */
 };
 
-static struct atl_list list_former_guests(const struct search_op *op, int64_t now)
+static struct atl_list list_former_guests(const struct search_op *op, const struct atl_retired *record)
 {
     const struct storage_search *search = &op->search;
     const struct atl_file *file =
@@ -25,7 +25,8 @@ static struct atl_list list_former_guests(const struct search_op *op, int64_t no
                                                   atl_arena_format(search->arena, "%" PRIu32, search->vmid));
     struct atl_former_guest guest = atl_former_guest_read(op->guest, search->arena);
     guest.pool = pool != NULL ? pool->id : NULL;
-    guest.time = now;
+    guest.owners = atl_list_to_text(&record->owners, search->arena);
+    guest.time = record->time;
     return atl_former_guests_add(&present, guest, search->arena);
 }
 
@@ -45,7 +46,7 @@ static void on_searched(struct storage_search *search)
         struct atl_retired record = *needed;
         record.owners =
             atl_retired_owners(atl_authorizer_acl(search->agent->authorizer), search->vmid, search->arena);
-        record.guests = list_former_guests(op, record.time);
+        record.guests = list_former_guests(op, &record);
         reply.record = atl_retired_write(&record, search->arena);
     }
     atl_request_reply(op->request, &reply.base);

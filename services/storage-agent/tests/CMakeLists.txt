@@ -33,3 +33,4 @@ atl_fuzzer(fuzz_download fuzz_download.c LIBS storage_download_core)
 
 add_test(NAME unit.storage_options COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/test_options_act.py)
 set_tests_properties(unit.storage_options PROPERTIES LABELS unit TIMEOUT 600)
+atl_unit_test(test_backup_owners test_backup_owners.c LIBS storage_agent_core)

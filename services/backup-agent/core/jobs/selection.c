@@ -186,6 +186,14 @@ enum atl_code backup_selection_check(const Atoll__Backup__V1__VzdumpOptions *opt
     return ATL_OK;
 }
 
+/* True if the guest is in the pool or in one of its subpools. */
+static bool is_in_pool(const struct atl_acl *acl, const char *id, const char *name)
+{
+    const struct atl_pool *pool = atl_acl_pool_of(acl, false, id);
+    const char *rest = pool != NULL ? atl_text_after(pool->id, name) : NULL;
+    return rest != NULL && (rest[0] == '\0' || rest[0] == '/');
+}
+
 struct backup_guests backup_select(const struct backup_guests *all,
                                    const Atoll__Backup__V1__VzdumpOptions *options, const struct atl_acl *acl,
                                    struct atl_arena *arena)
@@ -193,7 +201,6 @@ struct backup_guests backup_select(const struct backup_guests *all,
     struct backup_guests selected = {0};
     const struct atl_list named = atl_list_from_text(options->vmid, arena);
     const struct atl_list excluded = atl_list_from_text(options->exclude, arena);
-    const struct atl_pool *pool = has_text(options->pool) ? atl_acl_pool(acl, options->pool) : NULL;
     bool selects_all = options->all || excluded.count > 0;
     for (size_t i = 0; i < named.count; i++) {
         const struct backup_guest key = {.vmid = (uint32_t)strtoul(named.items[i], NULL, 10),
@@ -205,8 +212,8 @@ struct backup_guests backup_select(const struct backup_guests *all,
     for (size_t i = 0; i < all->count && named.count == 0; i++) {
         char id[ATL_NUMBER_MAX];
         (void)atl_uint_to_text(all->items[i].vmid, id);
-        if ((pool != NULL ? atl_list_has(&pool->guests, id) : selects_all) && !atl_list_has(&excluded, id) &&
-            !backup_guest_is_temporary(&all->items[i]))
+        if ((has_text(options->pool) ? is_in_pool(acl, id, options->pool) : selects_all) &&
+            !atl_list_has(&excluded, id) && !backup_guest_is_temporary(&all->items[i]))
             append(&selected, all->items[i], arena);
     }
     backup_guests_sort(&selected);

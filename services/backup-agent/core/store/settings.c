@@ -13,6 +13,7 @@
 #include "pure/codec.h"
 #include "pure/collection.h"
 #include "pure/retention.h"
+#include "pure/text.h"
 
 enum { STORES_MAX = 64 };
 
@@ -110,7 +111,8 @@ enum atl_code backup_check_settings(const Atoll__Datastore__V1__Settings *settin
     if (settings == NULL)
         return ATL_OK;
     ATL_TRY(check_schedule(settings->gc_schedule, "gc-schedule", err));
-    ATL_TRY(check_schedule(settings->verify_schedule, "verify-schedule", err));
+    if (!atl_text_is(settings->verify_schedule, "never"))
+        ATL_TRY(check_schedule(settings->verify_schedule, "verify-schedule", err));
     ATL_TRY(check_schedule(settings->prune_schedule, "prune-schedule", err));
     ATL_TRY(check_schedule(settings->refresh_schedule, "refresh-schedule", err));
     ATL_TRY(atl_retention_parse(settings->prune_backups, &retention, err));
@@ -152,6 +154,12 @@ enum atl_code backup_change_settings(const struct atl_message *table, ProtobufCM
     if (given != NULL)
         atl_message_merge(table, settings, given, arena);
     return ATL_OK;
+}
+
+const char *backup_verify_schedule(const Atoll__Datastore__V1__Store *store)
+{
+    /* A provider charges for each byte that a verification downloads. */
+    return store->settings->verify_schedule ?: backup_is_in_bucket(store) ? NULL : "weekly";
 }
 
 bool backup_is_due(const char *schedule, int64_t since, int64_t now, atl_zone_fn *zone)

@@ -43,4 +43,7 @@ ATL_MUST_CHECK enum atl_code backup_change_settings(const struct atl_message *ta
 /* True if the schedule (may be NULL) has an event after `since` and not after `now`. */
 bool backup_is_due(const char *schedule, int64_t since, int64_t now, atl_zone_fn *zone);
 
+/* Returns the times for verification, with the default. NULL and "never" are never due. */
+const char *backup_verify_schedule(const Atoll__Datastore__V1__Store *store);
+
 #endif

@@ -138,3 +138,9 @@ enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSettings *setting
     }
     return ATL_OK;
 }
+
+bool backup_sync_exposes(const Atoll__Datastore__V1__SyncSettings *settings,
+                         const struct backup_sync_entry *entry)
+{
+    return !entry->encrypted && !settings->has_encrypted_only;
+}

@@ -32,4 +32,8 @@ ATL_MUST_CHECK enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSe
                                               struct backup_sync_list source, struct backup_sync_list target,
                                               struct atl_error *err);
 
+/* True if a job to a bucket must refuse to send this snapshot of its source. */
+bool backup_sync_exposes(const Atoll__Datastore__V1__SyncSettings *settings,
+                         const struct backup_sync_entry *entry);
+
 #endif

@@ -88,11 +88,11 @@ static void selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone(v
     assert_string_equal(selected(&all, "vmid: 1000 200,1000"), "200@ 1000@a ");
 }
 
-static void only_marked_mount_points_are_included(void **state)
+static void a_mount_point_is_included_unless_it_has_backup_0(void **state)
 {
     (void)state;
     static const char text[] =
-        "rootfs: s:100/r.raw\nmp0: s:100/a.raw,mp=/a,backup=yes\nmp1: s:100/b.raw,mp=/b\n"
+        "rootfs: s:100/r.raw\nmp0: s:100/a.raw,mp=/a\nmp1: s:100/b.raw,mp=/b,backup=no\n"
         "mp2: /srv,mp=/c,backup=1\nunused0: s:100/u.raw\n";
     const struct backup_guest guest = {100, "lxc", "a", text, strlen(text)};
     const Atoll__Backup__V1__IncludedGuest *row = backup_guest_volumes(&guest, &arena);
@@ -109,7 +109,7 @@ int main(void)
         cmocka_unit_test(a_mistyped_retention_prunes_nothing),
         cmocka_unit_test(notes_expand_variables_and_escapes_once),
         cmocka_unit_test(selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone),
-        cmocka_unit_test(only_marked_mount_points_are_included),
+        cmocka_unit_test(a_mount_point_is_included_unless_it_has_backup_0),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     atl_arena_done(&arena);

@@ -74,4 +74,8 @@ ATL_MUST_CHECK enum atl_code backup_files_reuse_add(struct backup_files_reuse *r
 ATL_MUST_CHECK enum atl_code backup_files_reuse_flush(struct backup_files_reuse *reuse,
                                                       struct atl_pbs_stream *stream, struct atl_error *err);
 
+/* Reads and checks all chunks of a snapshot that has separate streams for metadata and contents. */
+ATL_MUST_CHECK enum atl_code backup_files_check_snapshot(const struct atl_pbs_place *place,
+                                                         struct atl_error *err);
+
 #endif

@@ -67,6 +67,8 @@ static enum atl_code run_job(const Atoll__Backup__V1__FilesJob *job, bool *has_r
     ATL_TRY(atl_pbs_place_init(&place, job->place, err));
     if (is_backup)
         return backup_files_write_snapshot(job, &place, FIRST_FD, has_reused, err);
+    if (strcmp(job->action, "check") == 0)
+        return backup_files_check_snapshot(&place, err);
     if (is_restore && job->in_place)
         return backup_files_send_differences(&place, FIRST_FD, err);
     return is_restore ? backup_files_read_snapshot(&place, job->live, FIRST_FD, err)

@@ -168,6 +168,16 @@ enum atl_code backup_files_read_snapshot(const struct atl_pbs_place *place, bool
 
 /* --- in place --- */
 
+enum atl_code backup_files_check_snapshot(const struct atl_pbs_place *place, struct atl_error *err)
+{
+    ATL_CLEANUP(read_op_done) struct read_op op = {0};
+    ATL_TRY(atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err));
+    ATL_TRY(atl_pbs_reader_restore(op.reader, &(struct atl_pbs_restore){.name = BACKUP_FILES_METADATA}, NULL,
+                                   err));
+    return atl_pbs_reader_restore(op.reader, &(struct atl_pbs_restore){.name = BACKUP_FILES_PAYLOAD}, NULL,
+                                  err);
+}
+
 struct difference_op {
     int stream_fd;
     struct atl_pbs_view *payload;

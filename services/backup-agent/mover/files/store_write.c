@@ -184,7 +184,8 @@ enum atl_code backup_files_write_snapshot(const Atoll__Backup__V1__FilesJob *job
     struct write_op op = {.in = atl_file_stream_new(stream_fd),
                           .buffer = atl_realloc(NULL, BACKUP_FILES_BUFFER_BYTES)};
     const struct atl_pbs_backup_options options = {.key = place->key,
-                                                   .master_pubkey = job->place->repository->master_pubkey};
+                                                   .master_pubkey = job->place->repository->master_pubkey,
+                                                   .sends_all = job->read_all};
     if (job->contents == NULL || job->contents->config == NULL || job->change_detection == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the job is incomplete");
     enum atl_code code = atl_pbs_backup_begin(place->client, &place->snapshot, &options, &op.backup, err);

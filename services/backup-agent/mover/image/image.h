@@ -34,6 +34,8 @@ ATL_PRINTF(1, 2) void backup_image_log(const char *format, ...);
 void backup_image_progress(uint64_t done_bytes, uint64_t total_bytes);
 /* Reports that a backup has read so many more bytes of the disks. */
 void backup_image_count(uint64_t read_bytes);
+/* Tells that a restore in place has failed before its first write. */
+void backup_image_report_untouched(void);
 /* Prints the error, if there is one, and ends the process. */
 ATL_NORETURN void backup_image_exit(const struct atl_error *error);
 /* Counts the bytes, and sleeps as long as the job's limit requires. For one thread. */

@@ -34,6 +34,11 @@ void backup_image_count(uint64_t read_bytes)
     (void)dprintf(STDOUT_FILENO, "count %" PRIu64 "\n", read_bytes);
 }
 
+void backup_image_report_untouched(void)
+{
+    (void)dprintf(STDOUT_FILENO, "untouched\n");
+}
+
 void backup_image_exit(const struct atl_error *error)
 {
     if (error != NULL)

@@ -1,5 +1,6 @@
 /* Writes, describes, restores and serves a snapshot in a store. */
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "atoll/backup/v1/image.msg.h"
@@ -20,7 +21,7 @@ struct transfer {
     const struct backup_image_job *job;
     const struct backup_image_disk *disk;
     uint64_t before_bytes;           /* of the disks that are complete */
-    double first_share, later_share; /* of the disk's work: before and after this pass */
+    double first_share, later_share; /* of the job's work: before and after this pass over the disks */
     _Atomic uint64_t written_bytes;
 };
 
@@ -34,9 +35,10 @@ static bool on_progress(void *context, const struct atl_pbs_progress *progress)
     const struct transfer *transfer = context;
     double share =
         progress->total_bytes > 0 ? (double)progress->done_bytes / (double)progress->total_bytes : 1;
-    share = transfer->first_share + share * (1 - transfer->first_share - transfer->later_share);
-    backup_image_progress(transfer->before_bytes +
-                              (uint64_t)(share * (double)transfer->disk->spec->size_bytes),
+    const double total = (double)transfer->job->total_bytes;
+    const double in_pass = (double)transfer->before_bytes + share * (double)transfer->disk->spec->size_bytes;
+    backup_image_progress((uint64_t)(transfer->first_share * total +
+                                     in_pass * (1 - transfer->first_share - transfer->later_share)),
                           transfer->job->total_bytes);
     return true;
 }
@@ -163,7 +165,8 @@ enum atl_code backup_image_store_write(struct backup_image_job *job, struct atl_
                                                    .master_pubkey =
                                                        job->spec->place->repository->master_pubkey,
                                                    .limit_bytes_per_second = job->spec->limit_kib_s * 1024,
-                                                   .threads = job->spec->workers};
+                                                   .threads = job->spec->workers,
+                                                   .sends_all = job->spec->read_all};
     if (code == ATL_OK)
         code = atl_pbs_backup_begin(place.client, &place.snapshot, &options, &backup, err);
     if (code == ATL_OK)
@@ -299,29 +302,35 @@ static enum atl_code find_differences(struct backup_image_job *job, struct atl_p
     backup_image_log("%s: comparing the disk with the backup", disk->spec->device);
     if (disk->nbd == NULL) /* another node may have written to a shared disk */
         (void)posix_fadvise(disk->spec->fd, 0, 0, POSIX_FADV_DONTNEED);
-    transfer->later_share = 0.5;
     ATL_TRY(backup_image_disk_map(disk, &job->arena, err));
-    ATL_TRY(atl_pbs_compare_disk(reader, &comparison, ret_differs, err));
-    transfer->first_share = 0.5;
-    transfer->later_share = 0;
-    return ATL_OK;
+    return atl_pbs_compare_disk(reader, &comparison, ret_differs, err);
 }
 
-static enum atl_code restore_image(struct backup_image_job *job, struct atl_pbs_reader *reader,
-                                   struct backup_image_disk *disk, uint64_t before_bytes,
-                                   struct atl_error *err)
+/* Finds the chunks that a disk lacks, and checks that the backup can deliver them. */
+static enum atl_code check_differences(struct backup_image_job *job, struct atl_pbs_reader *reader,
+                                       struct transfer *transfer, struct backup_image_disk *disk,
+                                       bool **ret_differs, struct atl_error *err)
 {
-    struct transfer transfer = {.job = job, .disk = disk, .before_bytes = before_bytes};
+    ATL_TRY(find_differences(job, reader, disk, transfer, ret_differs, err));
+    const struct atl_pbs_restore check = {.name = index_name(job, disk),
+                                          .wanted = *ret_differs,
+                                          .limit_bytes_per_second = job->spec->limit_kib_s * 1024};
+    backup_image_log("%s: checking the chunks that differ", disk->spec->device);
+    return atl_pbs_reader_restore(reader, &check, NULL, err);
+}
+
+/* differs NULL: all chunks. */
+static enum atl_code restore_image(struct backup_image_job *job, struct atl_pbs_reader *reader,
+                                   struct transfer *transfer, const bool *differs, struct atl_error *err)
+{
+    const struct backup_image_disk *disk = transfer->disk;
     struct atl_pbs_progress progress = {0};
-    ATL_FREE_AT_EXIT bool *differs = NULL;
-    if (job->spec->in_place)
-        ATL_TRY(find_differences(job, reader, disk, &transfer, &differs, err));
     const struct atl_pbs_restore restore = {.name = index_name(job, disk),
                                             .write = write_chunk,
                                             .wanted = differs,
                                             .limit_bytes_per_second = job->spec->limit_kib_s * 1024,
                                             .progress = on_progress,
-                                            .context = &transfer};
+                                            .context = transfer};
     if (disk->nbd == NULL)
         atl_fs_bypass_cache(disk->spec->fd);
     ATL_TRY(atl_pbs_reader_restore(reader, &restore, &progress, err));
@@ -334,14 +343,29 @@ static enum atl_code restore_image(struct backup_image_job *job, struct atl_pbs_
 
 enum atl_code backup_image_store_restore(struct backup_image_job *job, struct atl_error *err)
 {
+    const bool is_in_place = job->spec->in_place;
+    bool **differs = atl_arena_array(&job->arena, bool *, job->disk_count + 1);
     struct atl_pbs_reader *reader = NULL;
-    uint64_t done_bytes = 0;
-    ATL_TRY(open_reader(job, &reader, err));
-    for (size_t i = 0; i < job->disk_count; i++) {
-        ATL_TRY(restore_image(job, reader, &job->disks[i], done_bytes, err));
+    enum atl_code code = open_reader(job, &reader, err);
+    for (uint64_t i = 0, done_bytes = 0; code == ATL_OK && is_in_place && i < job->disk_count; i++) {
+        struct transfer transfer = {
+            .job = job, .disk = &job->disks[i], .before_bytes = done_bytes, .later_share = 0.5};
+        code = check_differences(job, reader, &transfer, &job->disks[i], &differs[i], err);
         done_bytes += job->disks[i].spec->size_bytes;
     }
-    return ATL_OK;
+    if (code != ATL_OK && is_in_place)
+        backup_image_report_untouched();
+    for (uint64_t i = 0, done_bytes = 0; code == ATL_OK && i < job->disk_count; i++) {
+        struct transfer transfer = {.job = job,
+                                    .disk = &job->disks[i],
+                                    .before_bytes = done_bytes,
+                                    .first_share = is_in_place ? 0.5 : 0};
+        code = restore_image(job, reader, &transfer, differs[i], err);
+        done_bytes += job->disks[i].spec->size_bytes;
+    }
+    for (size_t i = 0; i < job->disk_count; i++)
+        free(differs[i]);
+    return code;
 }
 
 static enum atl_code read_view(void *context, size_t disk, uint64_t offset, void *data, size_t size,

@@ -9,6 +9,7 @@
 
 struct sync_step {
     enum backup_sync_action action;
+    bool is_refused; /* the provider could read the snapshot */
     struct backup_original original;
     struct backup_ref ref; /* in the bucket */
 };
@@ -66,6 +67,7 @@ static void add_steps(struct bucket_sync *run, struct sync_step step, struct bac
 {
     for (size_t i = 0; i < list.count; i++) {
         step.action = list.items[i].action;
+        step.is_refused = is_source && backup_sync_exposes(run->job->settings, &list.items[i]);
         step.ref.snapshot = step.original.ref.snapshot = list.items[i].snapshot;
         ATL_FREE_AT_EXIT char *path = backup_snapshot_path(&step.ref, NULL);
         if (is_source && list.items[i].failed)
@@ -149,6 +151,10 @@ static enum atl_code copy_step(struct bucket_sync *run, size_t number, struct at
     ATL_CLOSE_AT_EXIT int hold_fd = -1;
     if (step->action == BACKUP_SYNC_BLOCKED)
         return atl_fail(err, ATL_E_STATE, NULL, "the group in the target belongs to another owner");
+    if (step->is_refused)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "the snapshot is not encrypted; give its storage a key, or set encrypted-only of the "
+                        "job: 1 skips such snapshots, and 0 sends them");
     const enum atl_code code = backup_snapshot_hold(&run->source, &step->original.ref, &hold_fd, err);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code; /* a prune was faster */

@@ -175,6 +175,22 @@ static void the_time_of_a_verification_comes_from_its_upid(void **state)
     assert_int_equal(backup_marks_read(&manifest).verify_time, 0x65A1B2C3);
 }
 
+static void a_store_verifies_and_a_bucket_gets_nothing_plain_by_default(ATL_UNUSED void **state)
+{
+    Atoll__Datastore__V1__Settings settings = pb_datastore_settings();
+    Atoll__Datastore__V1__Store store = pb_datastore_store();
+    store.settings = &settings;
+    assert_true(backup_is_due(backup_verify_schedule(&store), 0, 8 * 86400, NULL));
+    pb_datastore_settings_set_verify_schedule(&settings, "never");
+    assert_false(backup_is_due(backup_verify_schedule(&store), 0, 800 * 86400, NULL));
+
+    Atoll__Datastore__V1__SyncSettings job = pb_datastore_sync_settings();
+    assert_true(backup_sync_exposes(&job, &(struct backup_sync_entry){0}));
+    assert_false(backup_sync_exposes(&job, &(struct backup_sync_entry){.encrypted = true}));
+    pb_datastore_sync_settings_set_encrypted_only(&job, false);
+    assert_false(backup_sync_exposes(&job, &(struct backup_sync_entry){0}));
+}
+
 static void a_missed_run_is_due(void **state)
 {
     (void)state;
@@ -262,6 +278,7 @@ int main(void)
         cmocka_unit_test(the_time_of_a_verification_comes_from_its_upid),
         cmocka_unit_test(a_pull_keeps_all_filters_and_converts_its_rate),
         cmocka_unit_test(a_deletion_takes_one_group_without_locks_or_protections),
+        cmocka_unit_test(a_store_verifies_and_a_bucket_gets_nothing_plain_by_default),
         cmocka_unit_test(a_missed_run_is_due),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -100,7 +100,10 @@ static char *renew_volume(char *volume, const char *size, const struct compute_c
     const uint64_t bytes = size != NULL ? compute_ct_size_bytes(size) : 0;
     if (volume == NULL || volume[0] == '/')
         return volume;
-    const char *origin = request->storage_map != NULL ? compute_ct_volume_store(volume, arena) : NULL;
+    const char *origin = compute_ct_volume_store(volume, arena);
+    if (request->storage_map == NULL && origin != NULL &&
+        (restore->accepts == NULL || !restore->accepts(origin, restore->user)))
+        origin = NULL;
     const char *storage =
         compute_restore_storage(request->storage_map, request->storage, origin ?: "local", arena);
     if (bytes == 0)
@@ -364,6 +367,8 @@ const char *compute_ct_reuse_volumes(const struct compute_ct_doc *present, uint3
     Atoll__Lxc__V1__Config *config = next->now->config;
     if (present->now->config->template_ || config->template_)
         return "the volumes of a template are read-only";
+    if (present->now->state->unfinished_writes)
+        return "the volumes have the changes of a live restore";
     if (present->now->config->unprivileged != config->unprivileged)
         return "the setting unprivileged changes";
     const char *slot = "rootfs";

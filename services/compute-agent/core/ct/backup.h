@@ -28,6 +28,10 @@ struct compute_ct_restore {
     bool keeps_raw;                        /* the caller may set raw lxc.* keys */
     const uint8_t *random;                 /* COMPUTE_CT_RANDOM bytes */
     const char *mac_prefix;
+    /* True if a volume can return to the storage that it had. The other volumes go to `local`. May be NULL.
+     */
+    bool (*accepts)(const char *storage, void *user);
+    void *user;
 };
 
 /*

@@ -1,8 +1,15 @@
 /* Rules that the restores of VMs and containers share. */
 #include "core/guest/restore.h"
 
+#include <string.h>
+
+#include "atoll/storage/v1/storage.atl.h"
+#include "pure/acl.h"
+#include "pure/codec.h"
 #include "pure/storage_map.h"
+#include "pure/storage_types.h"
 #include "pure/tags.h"
+#include "pure/text.h"
 
 enum atl_code compute_restore_check_map(const char *map, struct atl_arena *arena, struct atl_error *err)
 {
@@ -18,6 +25,32 @@ char *compute_restore_storage(const char *map, const char *storage, const char *
     /* The last entry without a source counts. */
     const char *whole = atl_arena_format(arena, "%s,%s", storage ?: "", map ?: "");
     return atl_arena_strdup(arena, atl_storage_map(whole, origin, arena));
+}
+
+bool compute_restore_storage_accepts(const char *storages, const char *storage, const char *node,
+                                     const char *content)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_message *table = &atl_msg_storage_v1_Entry;
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    if (atl_sections_decode(table, "type", "storage", storages, strlen(storages), &arena, &sections, &count,
+                            NULL) != ATL_OK)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const ProtobufCMessage *entry = sections[i].message;
+        if (entry == NULL || !atl_text_is(sections[i].name, storage))
+            continue;
+        const char *type = atl_message_text(table, entry, "type", &arena) ?: "";
+        const struct atl_list nodes =
+            atl_list_from_text(atl_message_text(table, entry, "nodes", &arena), &arena);
+        const struct atl_list contents = atl_list_from_text(
+            atl_message_text(table, entry, "content", &arena) ?: atl_storage_type_of(type)->default_contents,
+            &arena);
+        return !atl_text_is(atl_message_text(table, entry, "disable", &arena), "1") &&
+               (nodes.count == 0 || atl_list_has(&nodes, node)) && atl_list_has(&contents, content);
+    }
+    return false;
 }
 
 enum atl_code compute_restore_check_finished(const struct compute_guest_kind *kind, const char *unfinished,

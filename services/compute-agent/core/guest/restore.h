@@ -12,6 +12,9 @@ ATL_MUST_CHECK enum atl_code compute_restore_check_map(const char *map, struct a
  * NULL. */
 char *compute_restore_storage(const char *map, const char *storage, const char *origin,
                               struct atl_arena *arena);
+/* True if the text of storage.cfg has the storage, enabled for the node and with this content type. */
+bool compute_restore_storage_accepts(const char *storages, const char *storage, const char *node,
+                                     const char *content);
 
 /*
  * A restore that writes into the volumes of a guest's file first sets `unfinished-restore` there. The guest

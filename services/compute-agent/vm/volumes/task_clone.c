@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/guest/twins.h"
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/lock.h"
@@ -114,6 +115,11 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
                         worker->spec->vmid);
 
     compute_fill_macs(config, random + 32, op->request->mac_prefix, &worker->arena);
+    const struct compute_nics nics =
+        compute_nics_of_vm(worker->file.main->config->template_ ? NULL : config, &worker->arena);
+    for (char **text = compute_nics_disconnect_clone(nics, worker->spec->vmid, &worker->arena); *text != NULL;
+         text++)
+        atl_task_warn(worker->task, "%s", *text);
     config->name = op->request->name;
     config->display_name = op->request->display_name;
     if (op->request->description != NULL)

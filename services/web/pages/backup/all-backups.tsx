@@ -60,7 +60,11 @@ function guestColumns(isComplete: boolean, isNarrow: boolean): Column<SavedGuest
 function BackupsOfGuest({ row, saved }: { row: SavedGuest; saved: SavedGuest[] }) {
     const [chosen, choose] = useState<SavedGuest | undefined>(undefined);
     if (chosen) {
-        const backup = { volid: chosen.volid, subtype: chosen.type, verification: { state: chosen.verification } };
+        const backup = {
+            volid: chosen.volid,
+            subtype: chosen.type,
+            verification: { state: chosen.verification },
+        };
         return (
             <Restore node={chosen.node ?? ''} backup={backup} vmid={row.state === 'present' ? row.vmid : 0} />
         );

@@ -138,7 +138,7 @@ function RestoreForm(plan: Plan) {
     const isVm = backup.subtype === 'qemu';
     const storages = storageNames(node, isVm ? 'images' : 'rootdir');
     const before = ownDisks(saved).map(({ volume }) => volume.split(':')[0]);
-    const returns = isVm && before.every((name) => storages.includes(name));
+    const returns = before.every((name) => storages.includes(name));
     const storage = returns ? '' : (before.find((name) => storages.includes(name)) ?? storages[0] ?? '');
     return (
         <Form
@@ -156,7 +156,7 @@ function RestoreForm(plan: Plan) {
             only={INPUTS}
             labels={{ how: t('restore'), vmid: t('restoreAs'), storage: t('restoreTo') }}
             help={{ vmid: '', storage: '', start: '' }}
-            effective={{ ...saved, storage: isVm ? t('originalStorages') : 'local' }}
+            effective={{ ...saved, storage: t('originalStorages') }}
             choices={{ storage: storageChoices(node, isVm ? 'images' : 'rootdir') }}
             onClose={closePanel}
         >

@@ -168,7 +168,7 @@ export function CopyForm({ node, store, stores }: { node: string; store: string;
                 id: values.remote ?? targets.at(0) ?? '',
                 schedule: 'daily',
             })}
-            first={['remote', 'id', 'schedule', 'encrypted-only', 'remove-vanished', 'rate']}
+            first={['remote', 'id', 'schedule', 'setup', 'remove-vanished', 'rate']}
             absent={() => ['resync-corrupt']}
             choices={{ remote: targets }}
             notes={() => [targets.length === 0 && { text: t('needsStore'), blocks: true, cure }]}
