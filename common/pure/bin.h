@@ -20,7 +20,6 @@
 
 enum {
     ATL_BIN_VMID = 1,
-    ATL_BIN_PROTOCOL_MINOR = 2, /* a node with a lower one has no bin */
     ATL_BIN_FULL_PERCENT = 80,
     ATL_BIN_ENTRIES_MAX = 1000,
 };

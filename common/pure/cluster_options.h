@@ -16,7 +16,7 @@ enum atl_transfer {
 /* `text` is the text of datacenter.cfg, or NULL. Returns 0 for no limit. */
 uint64_t atl_cluster_limit_kib_s(const char *text, enum atl_transfer transfer);
 
-/* Returns the days for which the bin keeps a deleted guest. */
+/* Returns the days for which the bin keeps a deleted guest: 3 without the option. `text` may be NULL. */
 uint32_t atl_cluster_bin_days(const char *text);
 
 /* Both return a network in CIDR notation, in the arena, or NULL. That of migrations is the default of the

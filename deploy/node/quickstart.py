@@ -258,17 +258,10 @@ Open the web page and log in. docs/guides/web.md explains how to make a browser 
   URL       {env['ATOLL_URL']}""")
 
 
-def make_first_storage(rest: Rest, node: Node, steps: Steps) -> str:
-    """A new installation also gets the bin. The package does the same at its first start."""
-    if not rest.get("/storage"):
-        rest.put("/cluster/options", bin=3)
-    return str(guests.make_storage(rest, node, steps))
-
-
 def bring_up(node):
     plan = [("Building Atoll", build_release), ("Making the guest disk and the container template", guests.make_images),
             ("Starting the node", start_node), ("Setting up the administrator", make_admin)]
-    through_rest = [("Creating storage 'local'", make_first_storage),
+    through_rest = [("Creating storage 'local'", guests.make_storage),
                     ("Uploading the guest disk", guests.upload_disk),
                     ("Uploading the container template", guests.upload_template),
                     (f"Creating virtual machine {guests.VM}", guests.create_vm),

@@ -191,9 +191,6 @@ class Bin(unittest.TestCase):
             wait_for_api("all nodes", LIMIT_S, lambda: all(map(testbed.sees_all, testbed.numbers())))
         upgrade(NEW)
         new, old = testbed.rest(NEW), testbed.rest(OLD)
-        with self.assertRaisesRegex(ApiError, "has an older version"):
-            new.put("/cluster/options", bin=3)
-        testbed.atoll(NEW, "store", "put", "datacenter.cfg", "-", "--force", "1", text_in="bin: 3\n")  # as if OLD joined later
         new.post("/storage", storage="all", type="dir", path=folder, shared=1, content="images")
         run_task(new, NEW, "qemu", vmid=VM, memory=64, scsi0="all:0.004,format=qcow2")
         run_task(new, NEW, f"qemu/{VM}/snapshot", snapname="old")

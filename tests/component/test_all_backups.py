@@ -83,7 +83,7 @@ class AllBackups(NodeCase):
 
     def test_the_bin_comes_before_the_backups(self) -> None:
         self.rest.put("/cluster/options", bin=3)
-        self.addCleanup(self.rest.put, "/cluster/options", delete="bin")
+        self.addCleanup(self.rest.put, "/cluster/options", bin=0)
         self.task("lxc", vmid=200, hostname="wiki", rootfs="disks:0.1", ostype="unmanaged",
                   ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}")
         self.delete(200, "lxc")

@@ -41,7 +41,7 @@ class BinCase(NodeCase):
         cls.prepare()
         super().setUpClass()
         cls.env.set_up_storage()
-        cls.rest.put("/cluster/options", bin=3)
+        cls.rest.put("/cluster/options", delete="bin")
 
     @classmethod
     def prepare(cls) -> None:

@@ -33,6 +33,7 @@ class Btrfs(unittest.TestCase):
         cls.env, cls.images = NodeEnv(), place / "images"
         clean_up.callback(cls.env.stop)
         cls.env.rest.post("/storage", storage="butter", type="btrfs", path=str(place), content="rootdir,vztmpl")
+        cls.env.rest.put("/cluster/options", bin=0)
 
     def upload(self, content: bytes) -> None:
         path = Path(self.env.folder, "system.tar")

@@ -37,6 +37,7 @@ class ImportCase(unittest.TestCase):
         cls.env = NodeEnv()
         cls.addClassCleanup(cls.env.stop)
         guests.make_storage(cls.env.rest, cls.env.node, cls.env.quiet)
+        cls.env.rest.put("/cluster/options", bin=0)
 
     def setUp(self) -> None:
         self.rest = Rest(self.env.node.url, self.env.ca, self.env.token, timeout=120)

@@ -29,7 +29,7 @@ HA_TEST = "services/ha-crm/tests/test_crm_config.c"
 FACTORS_TEST = "services/config-store/tests/test_config_factors.c"
 DELIVERY = "services/node-agent/notify/deliver.c"
 CLUSTER = {
-    "bin": Case("3", "tests/component/test_bin.py:bin=3"),
+    "bin": Case("3", "tests/component/test_bin.py:bin=0"),
     "bwlimit.clone": Case("1", LIMITS),
     "bwlimit.default": Case("1", LIMITS),
     "bwlimit.migration": Case("1", "tests/cluster/test_migration.py:bwlimit="),

@@ -79,7 +79,6 @@ class Recording(unittest.TestCase):
         env.run("sh", "-c", "printf 'search example.test\\nnameserver 127.0.0.1\\n' >/etc/resolv.conf")
         token = create_admin_token(Rest(env.node.url, env.ca), env.password, "testbed")  # tasks show its name
         wait_for_api("the node's first report", 30, lambda: env.rest.get("/nodes")[0]["ssl_fingerprint"])
-        env.rest.put("/cluster/options", bin=3)  # as in a new installation
         player = Player(Rest(env.node.url, env.ca, token), env.ca, env.name, env.folder)
         self.addCleanup(player.link.close)
         faults = []

@@ -114,6 +114,8 @@ class NodeEnv:
         return f"/nodes/{self.name}" + "".join("/" + str(p) for p in parts)
 
     def set_up_storage(self) -> None:
+        """Also turns the bin off, because many tests check that a deletion leaves nothing on the storage."""
+        self.rest.put("/cluster/options", bin=0)
         guests.make_images(self.node, self.quiet)
         guests.make_storage(self.rest, self.node, self.quiet)
         self.rest.put("/storage/local", format="raw")  # the default of other storages; a test names qcow2 where it needs it

@@ -19,7 +19,7 @@ from .host_lock import host_lock
 from .namespaces import Switch
 from .paths import BUILD, LIBVIRT_CACHE, TOP
 from .plugins import detach_devices
-from .rest import ADMIN, Rest, create_admin_token, gateway_answers, sees_nodes, try_join_token
+from .rest import ADMIN, ApiError, Rest, create_admin_token, gateway_answers, sees_nodes, try_join_token
 from .wait import wait_until
 
 FREEZER = "/sys/fs/cgroup/freezer"
@@ -198,6 +198,9 @@ class Testbed:
             if guests.STORAGE not in [s["storage"] for s in rest.get("/storage")]:
                 rest.post("/storage", storage=guests.STORAGE, type="dir", path="/srv/local",
                           content="images,rootdir,iso,vztmpl,import,backup,snippets")
+                if not self.persistent:  # many tests check that a deletion leaves nothing on the storage
+                    with contextlib.suppress(ApiError):  # an old release has no bin
+                        rest.put("/cluster/options", bin=0)
             for content, image in images or [("vztmpl", guests.TEMPLATE)]:
                 rest.wait(rest.upload(f"n{i}", guests.STORAGE, content, image, lambda *_: None))
 

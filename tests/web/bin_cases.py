@@ -7,25 +7,23 @@ from support.forms import FormCase
 class Bin(FormCase):
     def test_one_button_turns_it_on_and_one_brings_a_guest_back(self) -> None:
         rest, page = self.env.rest, self.page
-        rest.put("/cluster/options", delete="bin")
-        self.addCleanup(rest.put, "/cluster/options", delete="bin")
+        rest.put("/cluster/options", bin=0)
+        self.addCleanup(rest.put, "/cluster/options", bin=0)
         folder = os.path.join(self.env.folder, "roomy")  # the bin keeps nothing on a disk that is almost full
         self.env.run("sh", "-c", f"mkdir {folder} && mount -t tmpfs -o size=256M,mode=755 none {folder}")
         self.addCleanup(self.env.run, "umount", "-l", folder)
         rest.post("/storage", storage="roomy", type="dir", path=folder, content="images")
         self.addCleanup(rest.delete, "/storage/roomy", force=1)
-        page.open("/")
-        page.find(".risks")
-        page.wait("the offer", lambda: [button.click() for button in page.all("button", "Show all")] is not None
-                  and page.all("a", "Turn the bin on"))
-        page.click("a", "Turn the bin on")
+        page.open("/bin")
         page.press("Keep deleted guests for 3 days")
         page.find("p", "stays here for 3 days")
+        rest.put("/cluster/options", delete="bin")
 
         for vmid, name in ((7980, "gone"), (7981, "shop")):
             rest.wait(rest.post(self.env.path("qemu"), vmid=vmid, name=name, scsi0="roomy:0.01"))
             rest.wait(rest.delete(self.env.path("qemu", vmid)))
         page.open("/bin")
+        page.find("p", "stays here for 3 days")
         page.find("td", "shop (7981)")
         page.inspect("bin")
         page.press("Bring it back")

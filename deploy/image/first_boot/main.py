@@ -46,7 +46,6 @@ def add_storages(setup: dict[str, Any]) -> None:
 
 def set_up_node(setup: dict[str, Any]) -> None:
     add_storages(setup)
-    call("set", "/cluster/options", {"bin": "3"})
     if setup["mailto"]:
         call("set", "/access/users/root@pam", {"email": setup["mailto"]})
 

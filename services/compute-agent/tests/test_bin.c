@@ -4,6 +4,16 @@
 #include "atoll/bin/v1/record.msg.h"
 #include "core/bin/text.h"
 #include "pure/array.h"
+#include "pure/cluster_options.h"
+
+static void only_an_explicit_zero_turns_the_bin_off(void **state)
+{
+    (void)state;
+    assert_int_equal(atl_cluster_bin_days(NULL), 3);
+    assert_int_equal(atl_cluster_bin_days("keyboard: de\n"), 3);
+    assert_int_equal(atl_cluster_bin_days("bin: 7\n"), 7);
+    assert_int_equal(atl_cluster_bin_days("bin: 0\n"), 0);
+}
 
 static void a_volume_is_kept_only_if_that_harms_nothing(void **state)
 {
@@ -129,6 +139,7 @@ static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_an_explicit_zero_turns_the_bin_off),
         cmocka_unit_test(a_volume_is_kept_only_if_that_harms_nothing),
         cmocka_unit_test(a_guest_is_kept_with_any_of_its_volumes),
         cmocka_unit_test(the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones),

@@ -7,7 +7,6 @@
 #include "config.h"
 #include "core/tree/datacenter.h"
 #include "pure/array.h"
-#include "pure/bin.h"
 #include "pure/cluster_options.h"
 #include "pure/digest.h"
 #include "pure/tags.h"
@@ -161,14 +160,6 @@ static bool change_options(struct config_edit *edit, const void *params)
 static void handle_set(struct config_service *config, struct atl_request *request,
                        const Atoll__Cluster__V1__SetOptionsRequest *in)
 {
-    const char *older =
-        atl_directory_find_older(config->program->directory, config->program->node, ATL_BIN_PROTOCOL_MINOR);
-    if (older != NULL && in->options != NULL && in->options->has_bin) {
-        config_refuse(request, ATL_E_STATE, "bin",
-                      "bin: node '%s' has an older version, which deletes guests at once; upgrade it first",
-                      older);
-        return;
-    }
     config_edit_run(config, request, change_options, &in->base);
 }
 

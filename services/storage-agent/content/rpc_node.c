@@ -624,10 +624,10 @@ static void start_removal(struct storage_job *job)
                                                    !usage.needs_lock && !usage.wipes);
     spec.volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
     const struct atl_file *options = atl_tree_cache_get(job->agent->tree_cache, "datacenter.cfg");
-    pb_storage_remove_job_set_tries_bin(
-        &spec, !remove->for_good && options != NULL && atl_cluster_bin_days(options->bytes) > 0 &&
-                   job->volume.vmid != 0 && job->volume.content != STORAGE_BACKUP);
-    pb_storage_remove_job_set_bin_days(&spec, options != NULL ? atl_cluster_bin_days(options->bytes) : 0);
+    const uint32_t bin_days = atl_cluster_bin_days(options != NULL ? options->bytes : NULL);
+    pb_storage_remove_job_set_tries_bin(&spec, !remove->for_good && bin_days > 0 && job->volume.vmid != 0 &&
+                                                   job->volume.content != STORAGE_BACKUP);
+    pb_storage_remove_job_set_bin_days(&spec, bin_days);
     const char *id = job->volume.vmid != 0
                          ? atl_arena_format(&job->arena, "%u@%s", job->volume.vmid, job->volume.storage)
                          : job->volume.storage;

@@ -196,6 +196,7 @@ static void a_volume_is_deleted_by_a_task_that_may_be_waited_for(void **state)
     assert_atl_ok(alloc(bench, ALLOC(.vmid = 100, .purpose = images, .size_bytes = 4096), NULL), &bench->err);
     request.has_delay = true;
     request.delay = 20;
+    request.has_for_good = request.for_good = true; /* the bin needs compute-agent */
     assert_atl_ok(as_user(bench, &atl_rpc_storage_v1_Storage_DeleteVolume, &request.base, &output),
                   &bench->err);
     assert_null(((const Atoll__Task__V1__TaskRef *)(const void *)output)->upid);

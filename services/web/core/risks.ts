@@ -20,8 +20,7 @@ export type RiskKind =
     | 'backupMissed'
     | 'replicationFailed'
     | 'uncovered'
-    | 'noBackupStorage'
-    | 'noBin';
+    | 'noBackupStorage';
 
 export interface Risk {
     kind: RiskKind;
@@ -41,7 +40,6 @@ export interface ClusterFacts {
     ceph?: Api['GET /cluster/ceph/health']['out'];
     jobs?: Api['GET /cluster/backup']['out'];
     fleets?: Api['GET /cluster/fleets']['out'];
-    options?: Api['GET /cluster/options']['out'][];
 }
 
 const NAMED_MAX = 3;
@@ -168,11 +166,6 @@ function coverageRisk(resources: Resource[], { uncovered, jobs = [], fleets }: C
     return { kind: 'uncovered', values, cure: `/backup-jobs/jobs?add=1${chosen}` };
 }
 
-/** An administrator who sets the option to 0 has decided. */
-function binRisk({ options = [] }: ClusterFacts): Risk | false {
-    return options.some(({ bin }) => bin === undefined) && { kind: 'noBin', values: {}, cure: '/bin' };
-}
-
 /** Tells whether a warning of the nodes already says the same. */
 export function isWarnedOf({ kind, values }: Risk, warnings: Api['GET /cluster/warnings']['out']): boolean {
     const ids = warnings.map(({ id }) => id);
@@ -235,7 +228,6 @@ export function findRisks(resources: Resource[], facts: ClusterFacts): Risk[] {
         ...jobRisks(facts),
         coverageRisk(resources, facts),
         ...haRisks(resources, facts),
-        binRisk(facts),
     ].filter((risk) => risk !== false);
     return [...all.filter(({ urgent }) => urgent), ...all.filter(({ urgent }) => !urgent)];
 }

@@ -36,21 +36,19 @@ async function readFacts() {
         incomplete ||= rows === undefined;
         return rows ?? [];
     };
-    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, options, fleets] =
-        await Promise.all([
-            read(() => call('GET /cluster/status', {})),
-            read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
-            read(() => call('GET /cluster/backup-info/runs', {})),
-            read(() => call('GET /cluster/backup-info/not-backed-up', {})),
-            read(async () => (await call('GET /cluster/ceph/overview', {})).findings ?? []),
-            read(() => call('GET /cluster/warnings', {})),
-            read(async () => [await call('GET /cluster/import/pve', {})]),
-            read(() => call('GET /cluster/backup', {})),
-            read(async () => (isLocal && hasSites.peek() ? call('GET /cluster/sites/warnings', {}) : [])),
-            read(async () => (isLocal ? [await call('GET /cluster/options', {})] : [])),
-            call('GET /cluster/fleets', {}).catch(() => []),
-        ]);
-    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, options, fleets, incomplete };
+    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, fleets] = await Promise.all([
+        read(() => call('GET /cluster/status', {})),
+        read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
+        read(() => call('GET /cluster/backup-info/runs', {})),
+        read(() => call('GET /cluster/backup-info/not-backed-up', {})),
+        read(async () => (await call('GET /cluster/ceph/overview', {})).findings ?? []),
+        read(() => call('GET /cluster/warnings', {})),
+        read(async () => [await call('GET /cluster/import/pve', {})]),
+        read(() => call('GET /cluster/backup', {})),
+        read(async () => (isLocal && hasSites.peek() ? call('GET /cluster/sites/warnings', {}) : [])),
+        call('GET /cluster/fleets', {}).catch(() => []),
+    ]);
+    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, fleets, incomplete };
 }
 
 /** The sites that can tell the user about their backup jobs and their Ceph. */

@@ -67,7 +67,8 @@ function columns(): Column<Entry>[] {
 function Days() {
     const { data: options } = useFresh('bin-days', () => call('GET /cluster/options', {}));
     if (!options) return null;
-    if (options.bin) return <p class="muted">{t('about', { count: options.bin })}</p>;
+    const days = options.bin ?? USUAL_DAYS;
+    if (days > 0) return <p class="muted">{t('about', { count: days })}</p>;
     const run = () => runChange(t('turnOn'), call('PUT /cluster/options', { bin: USUAL_DAYS }));
     return <Note text={t('off')} cure={may('/', 'Sys.Modify') ? { label: t('turnOn'), run } : undefined} />;
 }
