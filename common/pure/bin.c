@@ -9,6 +9,8 @@
 #include "pure/volid.h"
 
 enum { FILE_BYTES_MAX = 512 << 10 }; /* half of what a file of the tree can hold */
+/* The floor and the room for writes are parts of the capacity: 1/20, and together at most 1/5. */
+enum { FLOOR_PARTS = 20, FLOOR_GIB_MAX = 16, RESERVE_PARTS = 5, WRITES_S = 10, LATE_SPACE_MS = 40000 };
 
 /* --- records --- */
 
@@ -86,6 +88,21 @@ void atl_bin_drop_volume(Atoll__Bin__V1__Record *record, size_t index)
 
 /* --- kept, or deleted at once --- */
 
+static uint64_t excess_of(uint64_t bytes, uint64_t limit_bytes)
+{
+    return bytes > limit_bytes ? bytes - limit_bytes : 0;
+}
+
+/* Tells whether the volume would have to leave the bin at once, even after all other entries. */
+static bool lacks_room(const Atoll__Bin__V1__VolumeFacts *facts)
+{
+    const struct atl_bin_space space = {.capacity_bytes = facts->storage_total_bytes,
+                                        .avail_bytes =
+                                            excess_of(facts->storage_total_bytes, facts->storage_used_bytes),
+                                        .bin_bytes = facts->used_bytes};
+    return atl_bin_shortage(space, 0) > 0;
+}
+
 enum atl_bin_fate atl_bin_judge_volume(const Atoll__Bin__V1__VolumeFacts *facts)
 {
     if (facts->error != NULL)
@@ -98,7 +115,7 @@ enum atl_bin_fate atl_bin_judge_volume(const Atoll__Bin__V1__VolumeFacts *facts)
         return ATL_BIN_CANNOT_RENAME;
     if (facts->wipes)
         return ATL_BIN_MUST_WIPE;
-    if (atl_bin_is_above(facts->storage_used_bytes, facts->storage_total_bytes, ATL_BIN_FULL_PERCENT))
+    if (lacks_room(facts))
         return ATL_BIN_IS_TOO_FULL;
     return ATL_BIN_IS_KEPT;
 }
@@ -143,7 +160,7 @@ const char *atl_bin_fate_to_text(enum atl_bin_fate fate)
         [ATL_BIN_HAS_NO_VOLUME] = "the bin can keep none of its volumes",
         [ATL_BIN_CANNOT_RENAME] = "its storage cannot rename it",
         [ATL_BIN_MUST_WIPE] = "its storage has saferemove",
-        [ATL_BIN_IS_TOO_FULL] = "its storage is more than 80 % full",
+        [ATL_BIN_IS_TOO_FULL] = "its storage is almost full",
     };
     return texts[fate];
 }
@@ -293,9 +310,77 @@ uint64_t atl_bin_bytes_at(const struct atl_bin *bin, struct atl_bin_place place)
     return bytes;
 }
 
-bool atl_bin_is_above(uint64_t used_bytes, uint64_t total_bytes, unsigned int percent)
+uint64_t atl_bin_shortage(struct atl_bin_space space, uint64_t rate_bytes_s)
 {
-    return total_bytes > 0 && (double)used_bytes * 100 > (double)total_bytes * percent;
+    const uint64_t share = space.capacity_bytes / FLOOR_PARTS;
+    const uint64_t floor_max = (uint64_t)FLOOR_GIB_MAX << 30;
+    const uint64_t least = share < floor_max ? share : floor_max;
+    const uint64_t most = space.capacity_bytes / RESERVE_PARTS;
+    const uint64_t wanted = rate_bytes_s > (most - least) / WRITES_S ? most : least + rate_bytes_s * WRITES_S;
+    if (space.bin_bytes < space.avail_bytes / 10)
+        return 0;
+    return excess_of(wanted, space.avail_bytes);
+}
+
+static void note_late_space(struct atl_bin_trend *trend, struct atl_bin_space space, int64_t at_ms)
+{
+    const uint64_t removed = space.frees_late ? excess_of(trend->last.bin_bytes, space.bin_bytes) : 0;
+    if (at_ms >= trend->late_until_ms)
+        trend->late_bytes = 0;
+    if (removed > 0)
+        trend->late_until_ms = at_ms + LATE_SPACE_MS;
+    trend->late_bytes =
+        excess_of(trend->late_bytes + removed, excess_of(space.avail_bytes, trend->last.avail_bytes));
+}
+
+/*
+ * Only writes that last for two readings count, so one allocation is no rate. The writes before a new entry
+ * do not count either, because they may be those of the restore that has made the entry.
+ */
+uint64_t atl_bin_watch(struct atl_bin_trend *trend, struct atl_bin_space space, int64_t at_ms)
+{
+    if (at_ms <= trend->last_ms) /* the storage has not answered again */
+        return 0;
+    if (at_ms - trend->last_ms > LATE_SPACE_MS)
+        *trend = (struct atl_bin_trend){.last = space};
+    const bool is_borrowed = space.is_borrowed || trend->last.is_borrowed; /* the space returns a bit later */
+    const bool has_new_entry = space.bin_bytes > trend->last.bin_bytes;
+    const uint64_t written =
+        is_borrowed || has_new_entry ? 0 : excess_of(trend->last.avail_bytes, space.avail_bytes);
+    const uint64_t rate = written / (uint64_t)(at_ms - trend->last_ms) * 1000;
+    const uint64_t lasting = rate < trend->last_rate_bytes_s ? rate : trend->last_rate_bytes_s;
+    note_late_space(trend, space, at_ms);
+    trend->last = space;
+    trend->last_ms = at_ms;
+    trend->last_rate_bytes_s = rate;
+    space.avail_bytes += trend->late_bytes;
+    return is_borrowed ? 0 : atl_bin_shortage(space, lasting);
+}
+
+Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl_bin_place place,
+                                      const char *id, struct atl_arena *arena)
+{
+    size_t here = 0;
+    for (size_t i = 0; i < record->n_volume; i++)
+        here += atl_bin_volume_is_at(record, record->volume[i], place);
+    if (here == record->n_volume)
+        return NULL;
+
+    Atoll__Bin__V1__Record *part = pb_bin_record_new(arena);
+    part->id = atl_arena_strdup(arena, id);
+    atl_bin_set_state(part, ATL_BIN_REMOVING);
+    part->type = record->type;
+    part->vmid = record->vmid;
+    part->node = record->node;
+    part->time = record->time;
+    part->expires = record->expires;
+    for (size_t i = record->n_volume; i > 0; i--) {
+        if (!atl_bin_volume_is_at(record, record->volume[i - 1], place))
+            continue;
+        pb_bin_record_add_volume(part, arena, NULL, record->volume[i - 1]);
+        atl_bin_drop_volume(record, i - 1);
+    }
+    return part;
 }
 
 static uint64_t *sum_of_pool(struct atl_map *sums, const Atoll__Bin__V1__Record *record,

@@ -20,7 +20,6 @@
 
 enum {
     ATL_BIN_VMID = 1,
-    ATL_BIN_FULL_PERCENT = 80,
     ATL_BIN_ENTRIES_MAX = 1000,
 };
 
@@ -89,7 +88,7 @@ struct atl_bin_deletion {
 enum atl_bin_fate atl_bin_judge_guest(const struct atl_bin_deletion *deletion);
 enum atl_bin_fate atl_bin_judge_volume(const Atoll__Bin__V1__VolumeFacts *facts);
 bool atl_bin_fate_destroys(enum atl_bin_fate fate);
-/* Returns the reason as a clause: "its storage is more than 80 % full". */
+/* Returns the reason as a clause: "its storage is almost full". */
 const char *atl_bin_fate_to_text(enum atl_bin_fate fate);
 /* Returns it as the cause of a preview's item, or NULL for a volume that is kept or missing. */
 const char *atl_bin_fate_to_cause(enum atl_bin_fate fate);
@@ -129,7 +128,37 @@ bool atl_bin_volume_is_at(const Atoll__Bin__V1__Record *record, const Atoll__Bin
 bool atl_bin_depends_on(const struct atl_bin *bin, const Atoll__Bin__V1__Volume *volume, const char *base);
 /* Returns the space that the removal of all entries would free. */
 uint64_t atl_bin_bytes_at(const struct atl_bin *bin, struct atl_bin_place place);
-bool atl_bin_is_above(uint64_t used_bytes, uint64_t total_bytes, unsigned int percent);
+
+struct atl_bin_space {
+    uint64_t capacity_bytes;
+    uint64_t avail_bytes;
+    uint64_t bin_bytes; /* what the removal of all entries would free */
+    bool is_borrowed;   /* a backup is being written; it returns its space if it does not fit */
+    bool frees_late;    /* the free space shows a removal only after some seconds */
+};
+
+/*
+ * Returns the bytes that the bin must free, or 0. A storage needs a floor of 5 % or 16 GiB, whichever is
+ * less, and room for ten seconds of writes. A bin that would hardly add to the free space frees nothing.
+ */
+uint64_t atl_bin_shortage(struct atl_bin_space space, uint64_t rate_bytes_s);
+
+struct atl_bin_trend { /* the earlier readings of one storage; starts zeroed */
+    struct atl_bin_space last;
+    int64_t last_ms;
+    uint64_t last_rate_bytes_s;
+    uint64_t late_bytes; /* removed, but not free yet */
+    int64_t late_until_ms;
+};
+/* Adds a reading that was taken at this monotonic time, and returns the bytes that the bin must free. */
+uint64_t atl_bin_watch(struct atl_bin_trend *trend, struct atl_bin_space space, int64_t at_ms);
+
+/*
+ * Moves the volumes at the place into a new record with this id and the state "removing", and returns it.
+ * Returns NULL and changes nothing if the record has no volume elsewhere.
+ */
+Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl_bin_place place,
+                                      const char *id, struct atl_arena *arena);
 
 /*
  * Returns the entry that goes first when the place needs space, or NULL: one whose removal has begun, or

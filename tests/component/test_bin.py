@@ -121,7 +121,8 @@ class Guests(BinCase):
         return [self.config("qemu", 100), self.rest.get(self.env.path("qemu/100/snapshot/old/config")),
                 self.rest.get("/pools/lab")["members"][0]["vmid"], self.rest.get("/access/acl"),
                 *(plain(self.rest.get(path)) for path in (self.env.path("qemu/100/firewall/rules"), "/cluster/ha/resources",
-                                                          "/cluster/ha/rules", "/cluster/backup")), self.volumes("one")]
+                                                          "/cluster/ha/rules", "/cluster/backup")),
+                [volid for volid in self.volumes("one") if "cloudinit" not in volid]]
 
     def test_a_vm_comes_back_with_all_that_it_had(self) -> None:
         self.rest.post("/pools", poolid="lab")
@@ -145,6 +146,7 @@ class Guests(BinCase):
         self.assertEqual([job["id"] for job in self.rest.get("/cluster/backup")], ["rest"])
         entry, = self.rest.get("/cluster/bin")
         self.assertEqual((entry["name"], entry["pool"], entry["expires"] - entry["time"]), ("web", "lab", 3 * 86400))
+        self.assertEqual(entry["volume"], ["one:100/vm-100-disk-0.qcow2"], "it keeps no cloud-init drive")
         self.assertIn(entry["entry"], self.atoll("bin", "list"))
 
         self.assertNotIn("WARN", self.atoll("bin", "restore", "100"))
@@ -470,10 +472,37 @@ class Space(BinCase):
         self.assertRegex(self.env.log_text("storage-agent"), "entry 101-.* leaves the bin early")
         self.make_vm(104, f"thick:{56 / 1024},format=raw")
         self.assertEqual(self.ids(), [])
+        self.delete("qemu", 104)
+        self.assertEqual(self.ids(), [104], "a storage that is 90 % full keeps it")
+        self.restore(104)
+        self.shell("fallocate -l 7M /srv/thick/other")
         log = self.delete("qemu", 104)
-        self.assertIn("its storage is more than 80 % full", log)
+        self.assertIn("its storage is almost full", log)
         self.assertNotIn("WARN", log, "Ansible takes only the status OK for a success")
         self.assertEqual(self.ids(), [])
+
+    def test_a_full_storage_takes_only_its_own_volumes(self) -> None:
+        self.add_storage("small", 40)
+        self.add_storage("large")
+        self.make_vm(100, f"large:{TINY},format=raw", scsi1=f"small:{TINY},format=raw")
+        self.write(100, 5)
+        self.shell("fallocate -l 4M /srv/small/images/100/vm-100-disk-0.raw")
+        self.delete("qemu", 100)
+        self.shell("fallocate -l 35M /srv/small/other")
+        wait_for("the removal", 20, lambda: not self.shell("find /srv/small -name 'bin-1-*'"))
+        self.assertIn("without volume 'small:100/vm-100-disk-0.raw'", self.restore(100))
+        self.assertEqual(self.read(100), {5})
+
+    def test_the_preview_of_a_restore_counts_what_the_restore_writes(self) -> None:
+        self.add_storage("half", 100)
+        self.make_vm(100, f"half:{64 / 1024},format=raw")
+        self.task("vzdump", vmid=100, storage="local", mode="stop")
+        archive = self.rest.get(self.env.path("storage/local/content"), content="backup")[0]["volid"]
+        for mib, causes in ((43, set()), (49, {"too-full"})):
+            self.shell(f"fallocate -l {mib}M /srv/half/images/100/vm-100-disk-0.raw")
+            preview = self.rest.post(self.env.path("qemu"), vmid=100, archive=archive, force=1, storage="half", preview=1)
+            self.assertEqual({item["cause"] for item in preview.get("lost", []) if item["code"] == "state"}, causes)
+        finish_task(self.rest, self.rest.delete(self.env.path("storage/local/content", archive)))
 
     def test_the_bin_goes_before_a_writing_guest_pauses(self) -> None:
         self.add_storage("thin", 400)

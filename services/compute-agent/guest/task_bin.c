@@ -234,12 +234,19 @@ static enum atl_code examine_volumes(struct compute_guest_task *guest,
     return ATL_OK;
 }
 
+/* Each start writes a cloud-init drive anew, so the bin keeps none. */
+static bool is_cloud_init_drive(const char *volid)
+{
+    return strstr(volid, "-cloudinit") != NULL;
+}
+
 /* A volume that skips the bin causes no warning, because clients take any status but OK for a failure. */
 static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record *record, const char *volid,
                         const Atoll__Bin__V1__VolumeFacts *facts)
 {
     const enum atl_bin_fate fate = atl_bin_judge_volume(facts);
-    if (atl_bin_fate_destroys(fate))
+    const bool is_disposable = fate == ATL_BIN_IS_KEPT && is_cloud_init_drive(volid);
+    if (atl_bin_fate_destroys(fate) || is_disposable)
         pb_bin_transit_add_doomed(record->transit, guest->arena, NULL, atl_arena_strdup(guest->arena, volid));
     if (fate == ATL_BIN_IS_UNREADABLE)
         atl_task_warn_undone(guest->task, "volume '%s' could not be removed: %s", volid, facts->error);
@@ -249,7 +256,7 @@ static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record
         atl_task_warn(guest->task, "volume '%s' is kept: %s", volid, atl_bin_fate_to_text(fate));
     else if (fate != ATL_BIN_IS_KEPT)
         atl_task_log(guest->task, "volume '%s' is deleted for good: %s", volid, atl_bin_fate_to_text(fate));
-    if (fate != ATL_BIN_IS_KEPT)
+    if (fate != ATL_BIN_IS_KEPT || is_disposable)
         return;
 
     Atoll__Bin__V1__Volume *volume = pb_bin_volume_new(guest->arena);
@@ -338,6 +345,19 @@ static enum atl_code gather_facts(struct compute_guest_task *guest,
     return ATL_OK;
 }
 
+/* Counts the new volumes of a restore, as copies of the present ones on the same storages. */
+static void add_rewritten_bytes(const struct examined *examined, struct atl_arena *arena)
+{
+    for (size_t i = 0; i < examined->count; i++) {
+        Atoll__Bin__V1__VolumeFacts *facts = atl_arena_copy(arena, examined->facts[i], sizeof *facts);
+        const size_t prefix = strcspn(examined->volids[i], ":") + 1;
+        for (size_t k = 0; k < examined->count; k++)
+            if (strncmp(examined->volids[i], examined->volids[k], prefix) == 0)
+                facts->storage_used_bytes += examined->facts[k]->used_bytes;
+        examined->facts[i] = facts;
+    }
+}
+
 enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
                                   const struct compute_bin_deletion *deletion,
                                   struct compute_bin_verdict *ret_verdict, struct atl_error *err)
@@ -349,6 +369,8 @@ enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
         ATL_TRY(refuse_placeholder(guest, err));
     ATL_TRY(begin_judgement(guest, deletion, &judged, err));
     ATL_TRY(gather_facts(guest, deletion, &judged, &examined, &firewall, err));
+    if (deletion->is_rewritten)
+        add_rewritten_bytes(&examined, guest->arena);
     *ret_verdict =
         (struct compute_bin_verdict){.fate = atl_bin_judge_guest(&judged),
                                      .expires = atl_clock_wall_seconds() + (int64_t)judged.days * DAY_S,
@@ -396,12 +418,12 @@ enum atl_code compute_bin_delete(struct compute_guest_task *guest,
 
 /* --- volumes of a guest that stays --- */
 
-/* The ordinary removal reports the other volumes. Each start writes a cloud-init drive anew. */
+/* The ordinary removal reports the other volumes. */
 static void note_dropped(struct compute_guest_task *guest, Atoll__Bin__V1__Record *record,
                          const struct examined *examined, size_t at)
 {
     const enum atl_bin_fate fate = atl_bin_judge_volume(examined->facts[at]);
-    if (strstr(examined->volids[at], "-cloudinit") == NULL &&
+    if (!is_cloud_init_drive(examined->volids[at]) &&
         (fate == ATL_BIN_IS_KEPT || atl_bin_fate_destroys(fate)))
         note_volume(guest, record, examined->volids[at], examined->facts[at]);
     record->transit->n_doomed = 0;
@@ -466,10 +488,25 @@ enum atl_code compute_bin_announce(struct compute_guest_task *guest, const struc
     return ATL_OK;
 }
 
+/* The new volumes of a restore may have taken the room that the old ones had at the announcement. */
+static void log_crowded_out(struct compute_guest_task *guest, const Atoll__Bin__V1__Record *record)
+{
+    for (size_t i = 0; !atl_bin_is_volume(record) && i < record->n_volume; i++) {
+        const char *volid = NULL;
+        const Atoll__Bin__V1__VolumeFacts *facts = NULL;
+        struct examined examined = {.volids = &volid, .facts = &facts};
+        examine_once(guest, record->volume[i]->volid, &examined);
+        if (facts != NULL && atl_bin_judge_volume(facts) == ATL_BIN_IS_TOO_FULL)
+            atl_task_log(guest->task, "volume '%s' leaves the bin again at once: %s", volid,
+                         atl_bin_fate_to_text(ATL_BIN_IS_TOO_FULL));
+    }
+}
+
 void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin *entries)
 {
     for (size_t i = 0; i < entries->count; i++) {
         struct atl_error error = {0};
+        log_crowded_out(guest, entries->items[i].record);
         /* The first write gives a revision at which storage-agent knows the guest's new file. */
         if (compute_bin_write(guest, &entries->items[i], NULL, &error) != ATL_OK ||
             compute_bin_settle(guest, &entries->items[i], &error) != ATL_OK)

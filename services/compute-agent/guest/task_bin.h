@@ -19,6 +19,7 @@ struct compute_bin_deletion {
     bool is_for_good;
     bool takes_unreferenced;
     bool purges;
+    bool is_rewritten; /* for compute_bin_foresee(): a restore writes as much again beside the volumes */
 };
 
 /*

@@ -19,7 +19,7 @@ static void a_volume_is_kept_only_if_that_harms_nothing(void **state)
 {
     (void)state;
     Atoll__Bin__V1__VolumeFacts facts = {
-        .can_rename = true, .storage_total_bytes = 100, .storage_used_bytes = 80};
+        .can_rename = true, .storage_total_bytes = 100, .storage_used_bytes = 95, .used_bytes = 10};
     assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_IS_KEPT);
     facts.storage_used_bytes++;
     assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_IS_TOO_FULL);
@@ -94,6 +94,89 @@ static void the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_c
     assert_int_equal(atl_bin_bytes_at(&bin, here), 50);
 }
 
+static uint64_t mib(uint64_t count)
+{
+    return count << 20;
+}
+
+static struct atl_bin_space space_of(uint64_t avail_mib, uint64_t bin_mib)
+{
+    return (struct atl_bin_space){
+        .capacity_bytes = mib(10000), .avail_bytes = mib(avail_mib), .bin_bytes = mib(bin_mib)};
+}
+
+static void entries_go_only_below_the_floor_and_only_if_that_helps(void **state)
+{
+    (void)state;
+    const struct atl_bin_space large = {
+        .capacity_bytes = mib(10 << 20), .avail_bytes = mib(16 << 10), .bin_bytes = mib(1 << 20)};
+    assert_int_equal(atl_bin_shortage(large, 0), 0);
+    assert_int_equal(atl_bin_shortage(space_of(500, 1000), 0), 0);
+    assert_int_equal(atl_bin_shortage(space_of(400, 1000), 0), mib(100));
+    assert_int_equal(atl_bin_shortage(space_of(400, 2), 0), 0);
+    assert_int_equal(atl_bin_shortage(space_of(0, 2), 0), mib(500));
+    assert_int_equal(atl_bin_shortage(space_of(500, 1000), mib(10)), mib(100));
+    assert_int_equal(atl_bin_shortage(space_of(1800, 1000), UINT64_MAX), mib(200));
+}
+
+static void only_lasting_writes_push_entries_out(void **state)
+{
+    (void)state;
+    struct atl_bin_trend trend = {0};
+    assert_int_equal(atl_bin_watch(&trend, space_of(3000, 500), 100000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space_of(1900, 500), 101000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space_of(1500, 500), 102000), mib(500));
+    /* The writer was a restore, which has ended with a new entry. */
+    assert_int_equal(atl_bin_watch(&trend, space_of(1100, 2000), 103000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space_of(1100, 2000), 104000), 0);
+}
+
+static void the_bin_does_not_pay_for_an_unfinished_backup(void **state)
+{
+    (void)state;
+    struct atl_bin_trend trend = {0};
+    struct atl_bin_space filled = space_of(0, 500);
+    filled.is_borrowed = true;
+    assert_int_equal(atl_bin_watch(&trend, filled, 100000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space_of(0, 500), 101000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space_of(0, 500), 102000), mib(500));
+}
+
+static void space_that_comes_late_is_not_freed_twice(void **state)
+{
+    (void)state;
+    struct atl_bin_trend trend = {0};
+    struct atl_bin_space space = space_of(400, 1000);
+    space.frees_late = true;
+    assert_int_equal(atl_bin_watch(&trend, space, 100000), mib(100));
+    space.bin_bytes -= mib(200);
+    assert_int_equal(atl_bin_watch(&trend, space, 101000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space, 140000), 0);
+    assert_int_equal(atl_bin_watch(&trend, space, 141000), mib(100));
+}
+
+static void a_full_storage_takes_only_its_own_volumes(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_bin bin = {0};
+    const struct atl_bin_place here = {"one", "n1"};
+    Atoll__Bin__V1__Record *record = add_entry(&bin, 100, NULL, 30, &arena);
+    assert_null(atl_bin_split(record, here, "100-123456", &arena));
+
+    Atoll__Bin__V1__Volume *other = pb_bin_volume_new(&arena);
+    pb_bin_volume_set_volid(other, "two:vm-100-disk-0");
+    pb_bin_record_add_volume(record, &arena, NULL, other);
+    const Atoll__Bin__V1__Record *part = atl_bin_split(record, here, "100-123456", &arena);
+    assert_non_null(part);
+    assert_int_equal(atl_bin_state_of(part), ATL_BIN_REMOVING);
+    assert_int_equal(part->n_volume, 1);
+    assert_string_equal(part->volume[0]->volid, "one:vm-100-disk-0");
+    assert_int_equal(atl_bin_state_of(record), ATL_BIN_KEPT);
+    assert_int_equal(record->n_volume, 1);
+    assert_ptr_equal(record->volume[0], other);
+}
+
 static enum atl_bin_access access_of(const Atoll__Bin__V1__Record *record, const char *rule,
                                      struct atl_arena *arena)
 {
@@ -143,6 +226,11 @@ int main(void)
         cmocka_unit_test(a_volume_is_kept_only_if_that_harms_nothing),
         cmocka_unit_test(a_guest_is_kept_with_any_of_its_volumes),
         cmocka_unit_test(the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones),
+        cmocka_unit_test(entries_go_only_below_the_floor_and_only_if_that_helps),
+        cmocka_unit_test(only_lasting_writes_push_entries_out),
+        cmocka_unit_test(the_bin_does_not_pay_for_an_unfinished_backup),
+        cmocka_unit_test(space_that_comes_late_is_not_freed_twice),
+        cmocka_unit_test(a_full_storage_takes_only_its_own_volumes),
         cmocka_unit_test(an_owner_needs_the_right_then_and_now),
         cmocka_unit_test(a_guest_does_not_name_a_volume_that_was_not_kept),
     };

@@ -4,6 +4,7 @@
 #include "drivers/dir_templates.h"
 #include "drivers/kept.h"
 #include "io/log.h"
+#include "io/random.h"
 #include "io/wait.h"
 #include "tree/bin.h"
 
@@ -105,13 +106,38 @@ static enum atl_code remove_early(struct bin_session *session, struct atl_bin_en
     return code;
 }
 
-/* Some storages free the space only later, so the recorded sizes decide. */
+/* Removes the volumes that the entry has on this storage. One transaction moves them to a marked record. */
+static enum atl_code give_way(struct bin_session *session, struct atl_bin_entry *entry, const char *reason,
+                              struct atl_error *err)
+{
+    uint32_t random = 0;
+    atl_random_bytes_or_abort(&random, sizeof random);
+    const char *id =
+        atl_arena_format(&session->arena, "%" PRIu32 "-%06" PRIx32, entry->record->vmid, random >> 8);
+    struct atl_bin_entry part = {0};
+    if (atl_bin_state_of(entry->record) == ATL_BIN_KEPT)
+        part.record = atl_bin_split(entry->record, session->place, id, &session->arena);
+    if (part.record == NULL)
+        return remove_early(session, entry, reason, err);
+
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    atl_bin_put(&txn, entry);
+    atl_bin_put(&txn, &part);
+    ATL_TRY(atl_txn_send_wait(session->bus, &txn, 0, &part.revision, err));
+    entry->revision = part.revision;
+    atl_log(ATL_WARNING, "bin-removed-early", "entry %s loses its volumes on one storage: storage '%s' %s",
+            entry->record->id, session->storage->id, reason);
+    return remove_volumes(session, &part, err);
+}
+
+/* Counts the recorded sizes. */
 static void free_bytes(struct bin_session *session, uint64_t bytes, const char *reason)
 {
     for (struct atl_bin_entry *entry = NULL;
          session->freed_bytes < bytes && (entry = atl_bin_choose(&session->bin, session->place)) != NULL;) {
         struct atl_error error = {0};
-        const enum atl_code code = remove_early(session, entry, reason, &error);
+        const enum atl_code code = give_way(session, entry, reason, &error);
         if (code != ATL_OK && code != ATL_E_CONFLICT)
             atl_log(ATL_WARNING, "bin-not-removed", "cannot remove entry %s of the bin: %s",
                     entry->record->id, error.text);
@@ -134,13 +160,42 @@ static uint64_t free_for(const struct storage_definition *storage, uint64_t byte
     return session.freed_bytes;
 }
 
+bool storage_bin_frees_late(const struct storage_definition *storage)
+{
+    const struct atl_storage_type *type = atl_storage_type_of(storage->type_name);
+    return (type->kind == ATL_STORAGE_DEVICES || type->kind == ATL_STORAGE_SUBVOLUMES) &&
+           !type->shares_blocks;
+}
+
+/* Waits a little for the expected space, because a folder may lie on ZFS. Returns 0 if it cannot be read. */
+static uint64_t read_avail_again(const struct storage_definition *storage, uint64_t expected_bytes)
+{
+    const struct storage_driver *driver = storage_driver_find(storage->type_name);
+    struct atl_wait wait = atl_wait_begin(6 * ATL_SECOND, 500 * ATL_MS);
+    struct storage_usage usage = {0};
+    do {
+        if (driver == NULL || driver->read_usage(storage, &usage, NULL) != ATL_OK)
+            return 0;
+    } while (usage.avail_bytes < expected_bytes && atl_wait_pause(&wait));
+    return usage.avail_bytes;
+}
+
+/* An entry may share its blocks with other volumes, and then frees less than its recorded size. */
 void storage_bin_make_room(const struct storage_definition *storage, uint64_t bytes,
                            struct storage_usage *usage)
 {
     if (bytes > usage->avail_bytes)
         usage->avail_bytes += dir_drop_templates(storage);
-    if (bytes > usage->avail_bytes)
-        usage->avail_bytes += free_for(storage, bytes, usage->avail_bytes);
+    while (bytes > usage->avail_bytes) {
+        const uint64_t expected = usage->avail_bytes + free_for(storage, bytes, usage->avail_bytes);
+        if (expected == usage->avail_bytes)
+            return;
+        usage->avail_bytes = storage_bin_frees_late(storage)
+                                 ? expected
+                                 : read_avail_again(storage, expected < bytes ? expected : bytes);
+        if (usage->avail_bytes == 0)
+            return;
+    }
 }
 
 enum atl_code storage_bin_call(const struct storage_definition *storage, struct storage_worker_call *call,
@@ -169,15 +224,11 @@ uint64_t storage_bin_bytes(const struct storage_definition *storage)
                : 0;
 }
 
-bool storage_bin_relieve(const struct storage_definition *storage, const struct storage_usage *usage)
+void storage_bin_relieve(const struct storage_definition *storage, uint64_t bytes)
 {
     SESSION_AT_EXIT struct bin_session session = {0};
-    const uint64_t capacity = storage_usage_capacity(usage);
-    if (!atl_bin_is_above(usage->used_bytes, capacity, ATL_BIN_FULL_PERCENT) ||
-        open_session(&session, storage, true, NULL) != ATL_OK)
-        return false;
-    free_bytes(&session, usage->used_bytes - capacity / 100 * ATL_BIN_FULL_PERCENT, "is more than 80 % full");
-    return session.freed_bytes > 0;
+    if (bytes > 0 && open_session(&session, storage, true, NULL) == ATL_OK)
+        free_bytes(&session, bytes, "is almost full");
 }
 
 enum atl_code storage_bin_remove(const struct storage_definition *storage, const struct atl_list *ids,

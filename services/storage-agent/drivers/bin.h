@@ -2,7 +2,8 @@
  * Removes entries of the bin (pure/bin.h). All functions block, and work in a thread or in a task.
  *
  * A record is marked before its first volume goes, so nobody restores half an entry. These functions remove
- * only the volumes on one storage; volumes/bin_keeper.c removes the rest of a marked entry.
+ * only the volumes on one storage; volumes/bin_keeper.c removes the rest of a marked entry. A storage that
+ * needs space takes only its own volumes out of an entry, and the entry stays with the others.
  */
 #ifndef STORAGE_DRIVERS_BIN_H
 #define STORAGE_DRIVERS_BIN_H
@@ -23,8 +24,11 @@ ATL_MUST_CHECK enum atl_code storage_bin_call(const struct storage_definition *s
 /* Returns the space that the entries would free. For writers of an unknown amount; the keeper makes room. */
 uint64_t storage_bin_bytes(const struct storage_definition *storage);
 
-/* Removes entries until the storage is at most 80 % full. Returns whether it has removed any. */
-bool storage_bin_relieve(const struct storage_definition *storage, const struct storage_usage *usage);
+/* True if the free space of the storage shows a removal only after some seconds, as on ZFS, btrfs and Ceph.
+ */
+bool storage_bin_frees_late(const struct storage_definition *storage);
+/* Removes entries that hold this much, because the storage is almost full. */
+void storage_bin_relieve(const struct storage_definition *storage, uint64_t bytes);
 /* Removes the volumes of these marked entries. */
 ATL_MUST_CHECK enum atl_code storage_bin_remove(const struct storage_definition *storage,
                                                 const struct atl_list *ids, struct atl_error *err);

@@ -8,15 +8,12 @@
 #include "pure/map.h"
 #include "volumes/bin.h"
 
-/* ZFS, btrfs and Ceph free the space of a volume only later. Meanwhile, only a higher mark counts. */
-#define LATE_SPACE_WAIT (40 * ATL_SECOND)
-#define FAILURE_WAIT    ATL_MINUTE
-enum { URGENT_PERCENT = 88 };
+#define FAILURE_WAIT ATL_MINUTE
 
 struct watched_storage {
     bool is_busy;
-    atl_ns calm_until;
     atl_ns retry_at;
+    struct atl_bin_trend trend; /* belongs to the job's thread while is_busy is set */
 };
 
 struct storage_bin_keeper {
@@ -33,8 +30,7 @@ struct storage_bin_keeper {
 struct watch_op {
     struct watched_storage *watched;
     struct atl_list marked;
-    bool is_calm;
-    bool has_relieved;
+    uint64_t bin_bytes;
 };
 
 const struct atl_bin *storage_bin_keeper_entries(struct storage_bin_keeper *keeper)
@@ -71,19 +67,20 @@ static void watch_storage(struct storage_job *job)
         job->code = storage_bin_remove(job->storage, &op->marked, &job->err);
         return;
     }
-    if (job->driver->read_usage(job->storage, &usage, NULL) == ATL_OK &&
-        (!op->is_calm || atl_bin_is_above(usage.used_bytes, storage_usage_capacity(&usage), URGENT_PERCENT)))
-        op->has_relieved = storage_bin_relieve(job->storage, &usage);
+    if (job->driver->read_usage(job->storage, &usage, NULL) != ATL_OK)
+        return;
+    const struct atl_bin_space space = {.capacity_bytes = storage_usage_capacity(&usage),
+                                        .avail_bytes = usage.avail_bytes,
+                                        .bin_bytes = op->bin_bytes,
+                                        .frees_late = storage_bin_frees_late(job->storage)};
+    const int64_t at_ms = (usage.answered_at ?: atl_clock_monotonic()) / ATL_MS;
+    storage_bin_relieve(job->storage, atl_bin_watch(&op->watched->trend, space, at_ms));
 }
 
 static void on_storage_watched(struct storage_job *job)
 {
     const struct watch_op *op = job->extra;
-    const enum atl_storage_kind kind = atl_storage_type_of(job->storage->type_name)->kind;
     op->watched->is_busy = false;
-    if ((op->has_relieved || op->marked.count > 0) &&
-        (kind == ATL_STORAGE_DEVICES || kind == ATL_STORAGE_SUBVOLUMES))
-        op->watched->calm_until = atl_clock_monotonic() + LATE_SPACE_WAIT;
     if (job->code != ATL_OK) {
         op->watched->retry_at = atl_clock_monotonic() + FAILURE_WAIT;
         atl_log(ATL_WARNING, "bin-not-removed", "cannot remove a volume of the bin: %s", job->err.text);
@@ -123,7 +120,8 @@ static void start_watching(struct storage_bin_keeper *keeper, const char *storag
     }
 
     struct watch_op *op = atl_arena_new(&job->arena, struct watch_op);
-    *op = (struct watch_op){.watched = watched, .is_calm = atl_clock_monotonic() < watched->calm_until};
+    const struct atl_bin_place place = {storage, keeper->agent->node};
+    *op = (struct watch_op){.watched = watched, .bin_bytes = atl_bin_bytes_at(&keeper->bin, place)};
     if (atl_clock_monotonic() >= watched->retry_at)
         op->marked = list_marked(job, &keeper->bin);
     watched->is_busy = true;

@@ -3,6 +3,7 @@
 #include "atoll/storage/v1/kept.msg.h"
 #include "bus/handlers.h"
 #include "content/alias.h"
+#include "drivers/bin.h"
 #include "drivers/kept.h"
 #include "pure/text.h"
 #include "pure/volid.h"
@@ -17,17 +18,27 @@ struct examine_op {
     uint64_t bin_bytes;
 };
 
-static void measure_volume(struct storage_job *job, Atoll__Bin__V1__VolumeFacts *facts)
+/* taken_bytes: the most that the volume can hold. */
+static void measure_volume(struct storage_job *job, Atoll__Bin__V1__VolumeFacts *facts, uint64_t taken_bytes)
 {
     ATL_CLOSE_AT_EXIT int folder = -1;
+    ATL_CLOSE_AT_EXIT int device = -1;
     struct storage_info info = {0};
     if (job->driver->inspect(job->storage, &job->volume, &info, NULL) != ATL_OK)
         return; /* a damaged image can be kept too */
+    /* A thin pool reports the use of a volume only while that is active. */
+    const bool is_thin = atl_storage_type_of(job->storage->type_name)->shares_blocks;
+    if (is_thin && info.used_bytes == 0 &&
+        job->driver->open(job->storage, &job->volume, &device, NULL) == ATL_OK)
+        (void)job->driver->inspect(job->storage, &job->volume, &info, NULL); /* a failure leaves it alone */
     info.used_bytes = info.held_bytes ?: info.used_bytes;
     if (info.used_bytes == 0 && job->volume.format == STORAGE_SUBVOL &&
         job->driver->open(job->storage, &job->volume, &folder, NULL) == ATL_OK)
         info.used_bytes = storage_folder_copy_measure(folder);
-    pb_bin_volume_facts_set_used_bytes(facts, info.used_bytes ?: (info.file_bytes ?: info.size_bytes));
+    /* The size of a thin device or of a sparse file says nothing about the space that its removal frees. */
+    const bool is_measured = info.used_bytes > 0 || is_thin || info.file_bytes > 0;
+    const uint64_t bytes = is_measured ? info.used_bytes : info.size_bytes;
+    pb_bin_volume_facts_set_used_bytes(facts, bytes < taken_bytes ? bytes : taken_bytes);
     const struct storage_volume linked = storage_volume_with_base(&job->volume, info.backing);
     if (linked.parent[0] != '\0')
         pb_bin_volume_facts_copy_parent(facts, &job->arena, linked.parent);
@@ -56,7 +67,7 @@ static void examine_volume(struct storage_job *job)
     pb_bin_volume_facts_set_is_shared(facts, job->storage->shared);
     pb_bin_volume_facts_set_storage_total_bytes(facts, storage_usage_capacity(&usage));
     pb_bin_volume_facts_set_storage_used_bytes(facts, taken > op->bin_bytes ? taken - op->bin_bytes : 0);
-    measure_volume(job, facts);
+    measure_volume(job, facts, storage_bin_frees_late(job->storage) ? UINT64_MAX : taken);
 }
 
 static void list_clones(struct storage_job *job, const struct atl_bin *bin,
