@@ -504,6 +504,16 @@ class Space(BinCase):
             self.assertEqual({item["cause"] for item in preview.get("lost", []) if item["code"] == "state"}, causes)
         finish_task(self.rest, self.rest.delete(self.env.path("storage/local/content", archive)))
 
+    def test_a_backup_that_cannot_fit_spares_the_bin(self) -> None:
+        self.add_storage("tight", 30, content="images,backup")
+        self.add_storage("roomy")
+        self.fill("tight", 100, 4)
+        self.make_vm(101, f"roomy:{40 / 1024},format=raw")
+        self.shell("dd if=/dev/urandom of=/srv/roomy/images/101/vm-101-disk-0.raw bs=1M count=40 conv=notrunc")
+        with self.assertRaises(TaskError):
+            self.task("vzdump", vmid=101, storage="tight", mode="stop", compress=0, bwlimit=4096)
+        self.assertEqual(self.ids(), [100])
+
     def test_the_bin_goes_before_a_writing_guest_pauses(self) -> None:
         self.add_storage("thin", 400)
         for vmid in (100, 101, 102):

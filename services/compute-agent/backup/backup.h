@@ -59,6 +59,7 @@ void compute_backup_log_archive(struct atl_task *task, const Atoll__Backup__V1__
 struct compute_archive {
     int fd;
     char *temporary; /* its name, where the file system has no unnamed files; storage-agent sweeps these */
+    int folder;      /* >0: its shared lock tells storage-agent that the bin must not pay for this file */
 };
 /* Errors: ATL_E_EXISTS; ATL_E_IO. Call compute_archive_close() in any case. */
 ATL_MUST_CHECK enum atl_code compute_archive_open(struct atl_task *task, const char *path,

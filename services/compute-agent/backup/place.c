@@ -140,6 +140,10 @@ enum atl_code compute_archive_open(struct atl_task *task, const char *path,
     }
     if (access(path, F_OK) == 0)
         return atl_fail(err, ATL_E_EXISTS, NULL, "'%s' already exists", path);
+    struct atl_wait wait = atl_wait_begin(ATL_SECOND, 10 * ATL_MS);
+    ret_archive->folder = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (ret_archive->folder > 0)
+        (void)atl_lock_wait(ret_archive->folder, ATL_LOCK_SHARED, &wait); /* the backup does not need it */
     ret_archive->fd = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (ret_archive->fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR)) {
         ret_archive->temporary = atl_format("%s.atoll-%s-XXXXXX", folder, atl_task_node(task));
@@ -192,6 +196,8 @@ void compute_archive_close(struct compute_archive *archive)
         (void)unlink(archive->temporary); /* absent after a commit */
     if (archive->fd >= 0)
         (void)close(archive->fd);
+    if (archive->folder > 0)
+        (void)close(archive->folder);
     free(archive->temporary);
     *archive = (struct compute_archive){.fd = -1};
 }

@@ -107,7 +107,8 @@ void dir_read_marks(int folder, const struct storage_volume *volume, struct stor
 enum atl_code dir_find_disk(int folder, const struct storage_plan *plan, uint32_t from, uint32_t *ret_disk,
                             struct atl_error *err);
 
-/* dir_backup.c */
+/* dir_backup.c. True while a task of this node writes an archive. It accepts a storage of any type. */
+bool dir_receives_backup(const struct storage_definition *storage);
 enum atl_code dir_plan_backup(const struct storage_definition *storage,
                               const Atoll__Backup__V1__PlanRequest *plan, struct storage_volume *ret_volume,
                               struct atl_error *err);

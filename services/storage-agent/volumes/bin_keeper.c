@@ -4,6 +4,7 @@
 
 #include "bus/directory.h"
 #include "drivers/bin.h"
+#include "drivers/dir.h"
 #include "io/log.h"
 #include "pure/map.h"
 #include "volumes/bin.h"
@@ -67,11 +68,13 @@ static void watch_storage(struct storage_job *job)
         job->code = storage_bin_remove(job->storage, &op->marked, &job->err);
         return;
     }
+    const bool is_borrowed = dir_receives_backup(job->storage);
     if (job->driver->read_usage(job->storage, &usage, NULL) != ATL_OK)
         return;
     const struct atl_bin_space space = {.capacity_bytes = storage_usage_capacity(&usage),
                                         .avail_bytes = usage.avail_bytes,
                                         .bin_bytes = op->bin_bytes,
+                                        .is_borrowed = is_borrowed,
                                         .frees_late = storage_bin_frees_late(job->storage)};
     const int64_t at_ms = (usage.answered_at ?: atl_clock_monotonic()) / ATL_MS;
     storage_bin_relieve(job->storage, atl_bin_watch(&op->watched->trend, space, at_ms));
