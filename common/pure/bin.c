@@ -141,6 +141,11 @@ enum atl_bin_fate atl_bin_judge_guest(const struct atl_bin_deletion *deletion)
     return loses_any ? ATL_BIN_HAS_NO_VOLUME : ATL_BIN_IS_KEPT;
 }
 
+bool atl_bin_awaits_storage(const Atoll__Bin__V1__VolumeFacts *facts)
+{
+    return facts->error != NULL && !facts->is_missing;
+}
+
 bool atl_bin_fate_destroys(enum atl_bin_fate fate)
 {
     return fate >= ATL_BIN_IS_OFF;

@@ -87,6 +87,9 @@ struct atl_bin_deletion {
  * known. */
 enum atl_bin_fate atl_bin_judge_guest(const struct atl_bin_deletion *deletion);
 enum atl_bin_fate atl_bin_judge_volume(const Atoll__Bin__V1__VolumeFacts *facts);
+/* True if the deletion of a guest must wait for the volume's storage, because the entry would lack the
+ * volume. */
+bool atl_bin_awaits_storage(const Atoll__Bin__V1__VolumeFacts *facts);
 bool atl_bin_fate_destroys(enum atl_bin_fate fate);
 /* Returns the reason as a clause: "its storage is almost full". */
 const char *atl_bin_fate_to_text(enum atl_bin_fate fate);

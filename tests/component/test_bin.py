@@ -263,6 +263,18 @@ class Guests(BinCase):
         self.assertIn("does not return into pool 'gone'", self.restore(100))
         self.assertEqual(len(self.volumes("gone")), 1)
 
+    def test_a_guest_is_not_deleted_without_its_storage(self) -> None:
+        self.add_storage("away")
+        self.make_vm(100, f"away:{TINY}")
+        self.rest.put("/storage/away", disable=1)
+        with self.assertRaisesRegex((ApiError, TaskError), "cannot move volume 'away:100/"):
+            self.delete("qemu", 100)
+        self.rest.put("/storage/away", disable=0)
+        self.assertEqual(self.ids(), [])
+        self.delete("qemu", 100)
+        self.restore(100)
+        self.assertIn("scsi0", self.config("qemu", 100))
+
     def tenant(self, name: str, **limits: int) -> Rest:
         self.rest.post("/pools", poolid=name, **limits)
         return self.client(f"{name}@pve", (f"/pool/{name}", "PVEVMAdmin"), ("/storage/one", "PVEDatastoreUser"))

@@ -208,6 +208,7 @@ static void examine_once(struct compute_guest_task *guest, const char *volid, st
                                  guest->file.revision, &output, &error) != ATL_OK) {
         Atoll__Bin__V1__VolumeFacts *unread = pb_bin_volume_facts_new(guest->arena);
         pb_bin_volume_facts_copy_error(unread, guest->arena, error.text);
+        pb_bin_volume_facts_set_is_missing(unread, error.code == ATL_E_ABSENT || error.code == ATL_E_INVALID);
         output = &unread->base;
     }
     examined->volids[examined->count] = volid;
@@ -345,6 +346,19 @@ static enum atl_code gather_facts(struct compute_guest_task *guest,
     return ATL_OK;
 }
 
+/* A volume that no entry names would neither come back with its guest nor expire. */
+static enum atl_code refuse_unread(const struct examined *examined, struct atl_error *err)
+{
+    for (size_t i = 0; i < examined->count; i++)
+        if (atl_bin_awaits_storage(examined->facts[i]) && !is_cloud_init_drive(examined->volids[i]))
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                "cannot move volume '%s' into the bin: %s; try again when the storage is back, or "
+                "delete the guest with for-good",
+                examined->volids[i], examined->facts[i]->error);
+    return ATL_OK;
+}
+
 /* Counts the new volumes of a restore, as copies of the present ones on the same storages. */
 static void add_rewritten_bytes(const struct examined *examined, struct atl_arena *arena)
 {
@@ -369,6 +383,8 @@ enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
         ATL_TRY(refuse_placeholder(guest, err));
     ATL_TRY(begin_judgement(guest, deletion, &judged, err));
     ATL_TRY(gather_facts(guest, deletion, &judged, &examined, &firewall, err));
+    if (deletion->needs_all_storages && atl_bin_judge_guest(&judged) == ATL_BIN_IS_KEPT)
+        ATL_TRY(refuse_unread(&examined, err));
     if (deletion->is_rewritten)
         add_rewritten_bytes(&examined, guest->arena);
     *ret_verdict =
@@ -395,6 +411,8 @@ enum atl_code compute_bin_delete(struct compute_guest_task *guest,
         return ATL_OK;
     ATL_TRY(gather_facts(guest, deletion, &judged, &examined, &firewall, err));
     const enum atl_bin_fate fate = atl_bin_judge_guest(&judged);
+    if (fate == ATL_BIN_IS_KEPT)
+        ATL_TRY(refuse_unread(&examined, err));
 
     struct atl_bin_entry entry = {.record = begin_record(guest, deletion, judged.days)};
     for (size_t i = 0; fate != ATL_BIN_IS_TOO_LARGE && i < examined.count; i++)

@@ -20,11 +20,12 @@ struct compute_bin_deletion {
     bool takes_unreferenced;
     bool purges;
     bool is_rewritten; /* for compute_bin_foresee(): a restore writes as much again beside the volumes */
+    bool needs_all_storages; /* for the same: it fails for an inactive storage, as the deletion does */
 };
 
 /*
  * Deletes the guest, whose file the caller has read, if the bin keeps it. Otherwise it changes nothing, and
- * leaves *ret_is_kept false.
+ * leaves *ret_is_kept false. Errors: ATL_E_STATE the storage of a volume cannot be read now.
  */
 ATL_MUST_CHECK enum atl_code compute_bin_delete(struct compute_guest_task *guest,
                                                 const struct compute_bin_deletion *deletion,

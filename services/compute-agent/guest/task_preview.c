@@ -147,6 +147,7 @@ enum atl_code compute_preview_add_loss(struct compute_guest_task *guest,
     struct compute_bin_deletion deletion = loss->deletion;
     deletion.is_for_good |= loss->cause != NULL;
     deletion.is_rewritten = loss->is_replaced;
+    deletion.needs_all_storages = !loss->is_replaced;
     ATL_TRY(compute_bin_foresee(guest, &deletion, &seen.verdict, err));
     seen.verdict.fate = fate_of_settings(&seen);
     const enum atl_bin_fate data = fate_of_data(&seen);

@@ -31,6 +31,17 @@ static void a_volume_is_kept_only_if_that_harms_nothing(void **state)
     assert_false(atl_bin_fate_destroys(atl_bin_judge_volume(&facts)));
 }
 
+static void a_deletion_waits_only_for_a_storage_that_can_return(void **state)
+{
+    (void)state;
+    Atoll__Bin__V1__VolumeFacts facts = pb_bin_volume_facts();
+    assert_false(atl_bin_awaits_storage(&facts));
+    pb_bin_volume_facts_set_error(&facts, "it does not answer");
+    assert_true(atl_bin_awaits_storage(&facts));
+    facts.is_missing = true;
+    assert_false(atl_bin_awaits_storage(&facts));
+}
+
 static void a_guest_is_kept_with_any_of_its_volumes(void **state)
 {
     (void)state;
@@ -224,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_explicit_zero_turns_the_bin_off),
         cmocka_unit_test(a_volume_is_kept_only_if_that_harms_nothing),
+        cmocka_unit_test(a_deletion_waits_only_for_a_storage_that_can_return),
         cmocka_unit_test(a_guest_is_kept_with_any_of_its_volumes),
         cmocka_unit_test(the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones),
         cmocka_unit_test(entries_go_only_below_the_floor_and_only_if_that_helps),

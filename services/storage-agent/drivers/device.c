@@ -238,8 +238,10 @@ static enum atl_code device_rename(const struct storage_definition *storage,
             return ATL_E_IO;
     if (device_describe(storage, to->file, &arena, &found, NULL) == ATL_E_ABSENT)
         device_forget_replica(storage, to);
-    return change_inactive(storage, volume,
-                           &(struct storage_worker_call){.verb = ATL_VERB_RENAME, .to = to->file}, err);
+    const enum atl_code renamed = change_inactive(
+        storage, volume, &(struct storage_worker_call){.verb = ATL_VERB_RENAME, .to = to->file}, err);
+    /* An earlier rename may have ended meanwhile, after its caller had given up. */
+    return renamed == ATL_E_ABSENT ? device_describe(storage, to->file, &arena, &found, err) : renamed;
 }
 
 static enum atl_code device_make_base(const struct storage_definition *storage,

@@ -182,8 +182,17 @@ enum atl_code storage_kept_rename(const struct storage_definition *storage, cons
         return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id, to->name);
     if (old == new)
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s:%s' does not exist", storage->id, from->name);
-    return (storage_manages(storage, from) ? rename_devices : rename_files)(storage, from, to, new == ATL_OK,
-                                                                            err);
+    typeof(rename_files) *rename_parts = storage_manages(storage, from) ? rename_devices : rename_files;
+    const enum atl_code code = rename_parts(storage, from, to, new == ATL_OK, err);
+    if ((code != ATL_E_ABSENT && code != ATL_E_EXISTS) || new == ATL_OK)
+        return code;
+
+    /* An earlier rename may have ended meanwhile, after its caller had given up. */
+    ATL_TRY(storage_kept_find(storage, to, err));
+    const enum atl_code left = storage_kept_find(storage, from, err);
+    if (left == ATL_OK)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id, to->name);
+    return left == ATL_E_ABSENT ? rename_parts(storage, from, to, true, err) : left;
 }
 
 /* --- headers --- */
