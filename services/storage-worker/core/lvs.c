@@ -12,13 +12,26 @@
 
 enum { NAME, ATTRIBUTES, SIZE, POOL, DATA, METADATA, TIME, TAGS, COLUMNS };
 /* The positions in lv_attr; see lvs(8). */
-enum { TYPE_AT = 0, ACCESS_AT = 1, STATE_AT = 4, ZERO_AT = 7, ATTRIBUTE_BYTES = 8 };
+enum { TYPE_AT = 0, ACCESS_AT = 1, STATE_AT = 4, ZERO_AT = 7, HEALTH_AT = 8, ATTRIBUTE_BYTES = 8 };
 #define WARNING_SHARE 0.8
+
+static bool is_percentage(const char *text, double *ret_value)
+{
+    return atl_double_from_text(text, ret_value) && *ret_value >= 0 && *ret_value <= 100;
+}
 
 static double share_of(const char *percent)
 {
     double value = 0;
-    return atl_double_from_text(percent, &value) && value >= 0 && value <= 100 ? value / 100 : 0;
+    return is_percentage(percent, &value) ? value / 100 : 0;
+}
+
+/* A pool without data space ('D') works: the removal of a volume lets it go on. */
+static enum worker_lv_health health_of(const char *attributes)
+{
+    if (attributes[HEALTH_AT] == 'F')
+        return WORKER_LV_FAILED;
+    return attributes[HEALTH_AT] == 'M' ? WORKER_LV_READ_ONLY : WORKER_LV_WORKS;
 }
 
 static bool read_line(char *line, struct worker_lv *ret_lv)
@@ -38,6 +51,8 @@ static bool read_line(char *line, struct worker_lv *ret_lv)
                                  .size_bytes = size_bytes,
                                  .data_share = share_of(cells[DATA]),
                                  .metadata_share = share_of(cells[METADATA]),
+                                 .health = health_of(attributes),
+                                 .has_usage = is_percentage(cells[DATA], &(double){0}),
                                  .ctime = atl_int_from_text(cells[TIME], &ctime) ? ctime : 0,
                                  .is_plain = strchr("-oCmMrR", attributes[TYPE_AT]) != NULL,
                                  .is_pool = attributes[TYPE_AT] == 't',
@@ -71,6 +86,23 @@ static double promised_bytes(const struct worker_lvs *lvs, const struct worker_l
         if (lvs->items[i].is_writable && strcmp(lvs->items[i].pool, pool->name) == 0)
             sum += (double)lvs->items[i].size_bytes;
     return sum;
+}
+
+enum atl_code worker_lvs_check_pool(const struct worker_lv *pool, struct atl_error *err)
+{
+    if (pool->health == WORKER_LV_FAILED)
+        return atl_fail(err, ATL_E_IO, NULL,
+                        "the thin pool '%s' has failed; the kernel's log may show errors of its disks",
+                        pool->name);
+    if (pool->health == WORKER_LV_READ_ONLY)
+        return atl_fail(
+            err, ATL_E_IO, NULL,
+            "the thin pool '%s' takes no new writes, because its metadata is full or damaged; repair it "
+            "with 'lvconvert --repair', and extend it with 'lvextend --poolmetadatasize'",
+            pool->name);
+    if (!pool->has_usage)
+        return atl_fail(err, ATL_E_IO, NULL, "the thin pool '%s' does not report its usage", pool->name);
+    return ATL_OK;
 }
 
 Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs, const struct worker_lv *pool,

@@ -57,7 +57,8 @@ static Atoll__Storage__V1__WorkerVolume *add_volume(struct worker_call *call, co
 {
     Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(call, lv->name, lv->size_bytes);
     const double share = lv->is_plain ? 1 : lv->data_share;
-    pb_storage_worker_volume_set_used_bytes(volume, (uint64_t)((double)lv->size_bytes * share));
+    if (lv->is_plain || lv->has_usage)
+        pb_storage_worker_volume_set_used_bytes(volume, (uint64_t)((double)lv->size_bytes * share));
     pb_storage_worker_volume_set_ctime(volume, lv->ctime);
     volume->path = device_of(call, lv->name);
     return volume;

@@ -29,10 +29,11 @@ static enum atl_code thin_status(struct worker_call *call, struct atl_error *err
     struct worker_lvs lvs = {0};
     const struct worker_lv *pool = NULL;
     ATL_TRY(find_pool(call, &lvs, &pool, err));
-    if (!pool->is_active) {
+    if (!pool->is_active && pool->health == WORKER_LV_WORKS) {
         ATL_TRY(WORKER_LVM(call, err, "lvchange", "--activate=y", worker_lvm_full_name(call, pool->name)));
         ATL_TRY(find_pool(call, &lvs, &pool, err));
     }
+    ATL_TRY(worker_lvs_check_pool(pool, err));
     for (const char **name = worker_lvs_stale_templates(&lvs, pool, atl_clock_wall_seconds(), call->arena);
          *name != NULL; name++)
         (void)!WORKER_LVM(call, NULL, "lvremove", "--yes",

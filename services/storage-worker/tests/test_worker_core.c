@@ -91,6 +91,19 @@ static void a_thin_pool_warns_before_it_is_full(void **state)
     assert_non_null(strstr(status->warnings[1], "grow to 150 %"));
 }
 
+static void a_thin_pool_that_takes_no_writes_is_not_well(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    char report[] = "well|twi-aotz--|1000||0.00|1.00|7|\nfull|twi-aotzD-|1000||100.00|1.00|7|\n"
+                    "failed|twi-aotzF-|1000||0.00|0.00|7|\nfrozen|twi-cotzM-|1000||6.00|100.00|7|\n"
+                    "mute|twi-aotz--|1000||||7|\n";
+    const struct worker_lvs lvs = worker_lvs_read(report, &arena);
+    assert_int_equal(lvs.count, 5);
+    for (size_t i = 0; i < lvs.count; i++)
+        assert_int_equal(worker_lvs_check_pool(&lvs.items[i], NULL), i < 2 ? ATL_OK : ATL_E_IO);
+}
+
 static void a_thin_pool_keeps_few_templates(void **state)
 {
     (void)state;
@@ -218,6 +231,7 @@ int main(void)
         cmocka_unit_test(a_keyring_gives_only_the_key_of_its_user),
         cmocka_unit_test(a_keyring_may_be_edited_or_pasted),
         cmocka_unit_test(a_thin_pool_warns_before_it_is_full),
+        cmocka_unit_test(a_thin_pool_that_takes_no_writes_is_not_well),
         cmocka_unit_test(a_thin_pool_keeps_few_templates),
         cmocka_unit_test(only_a_setting_counts_as_a_filter),
         cmocka_unit_test(a_group_is_complete_only_with_all_its_devices),
