@@ -12,6 +12,7 @@
 #include "storage.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
+#include "worker/worker.h"
 
 /* Each request to storage-worker has the credential, so a changed one takes effect at once. */
 static void read_credential(const struct storage_agent *agent, struct storage_definition *storage,
@@ -119,6 +120,14 @@ static void on_job_done(struct atl_pool_job *pool_job)
         job->finish(job);
     else
         storage_job_end(job);
+}
+
+void storage_job_expect_zeros(struct storage_job *job, uint64_t size_bytes)
+{
+    struct storage_usage usage = {0};
+    if (size_bytes > (uint64_t)1 << 30 && storage_access_of(job->storage) == STORAGE_DEVICES &&
+        storage_health_peek(job->storage, &usage) && !usage.is_zeroed)
+        job->pool = job->agent->clone_pool;
 }
 
 void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job *job))

@@ -103,6 +103,8 @@ void storage_job_fail(struct storage_job *job);
 void storage_job_end(struct storage_job *job);
 /* Submits the job to the pool. If the queue is full, the job finishes immediately with an error. */
 void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job *job));
+/* Moves the job to the pool for long work if its storage must overwrite a large volume with zeros. */
+void storage_job_expect_zeros(struct storage_job *job, uint64_t size_bytes);
 void storage_job_free(struct storage_job *job);
 
 /* worker/secrets.c: storage-worker soon forgets the secrets of the storages that no longer exist. */

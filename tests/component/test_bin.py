@@ -624,6 +624,20 @@ class Storages(BinCase):
         self.check_snapshots("strict", "raw")
         self.check_clones("strict", "raw")
 
+    def test_a_new_or_grown_device_holds_no_old_data(self) -> None:
+        """The plugin fills each new part of a volume with the byte 0xdb."""
+        install_plugins(self.env.node.state_dir)
+        self.add_storage("dirty", type="plugin", program="strict")
+        self.addCleanup(detach_devices, "/srv/dirty")
+        self.make_vm(100, f"dirty:{TINY}")
+        finish_task(self.rest, self.rest.put(self.env.path("qemu/100/resize"), disk="scsi0", size="+4M"))
+        self.rest.post(self.env.path("storage/dirty/content"), vmid=100, filename="vm-100-disk-1", size="4M")
+        self.env.make_ct(101, start=False, rootfs="dirty:0.03")
+        for name in ("vm-100-disk-0", "vm-100-disk-1", "vm-101-disk-0"):
+            script = f'print(bytes([0xdb]) * 4096 in open("/srv/dirty/{name}/data", "rb").read())'
+            self.assertEqual(self.shell(f"python3 -c '{script}'").strip(), "False", name)
+        self.delete("qemu", 100, **{"destroy-unreferenced-disks": 1}, **FOR_GOOD)
+
     def test_a_shared_group_with_chains(self) -> None:
         self.add_plugin("group", shared=1, **{"snapshot-as-volume-chain": 1})
         self.check_snapshots("group", "qcow2")

@@ -33,7 +33,10 @@ class Strict(loop.Plugin):
 
     def do_resize(self) -> dict[str, Any]:
         self.round_size()
-        return super().do_resize()
+        old_bytes = self.file().stat().st_size
+        super().do_resize()
+        self.soil(old_bytes)
+        return {}
 
     def do_rollback(self) -> dict[str, Any]:
         if self.file(self.request["snapshot"]) != self.snapshots()[-1]:

@@ -84,7 +84,6 @@ enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struc
         &request, new_volume->cloudinit ? choose_cloudinit_format(worker, item) : item->drive->format);
     request.size_bytes = new_volume->cloudinit ? cloudinit_bytes : new_volume->size_bytes;
     pb_storage_alloc_request_set_format_is_wish(&request, new_volume->cloudinit);
-    pb_storage_alloc_request_set_may_be_dirty(&request, item->bus != COMPUTE_BUSES);
     request.has_keep = new_volume->cloudinit;
     request.keep = new_volume->cloudinit;
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;

@@ -467,7 +467,8 @@ static void rpc_allocate(struct storage_agent *agent, struct atl_request *reques
         job->code = storage_job_storage(job, allocation->storage, subvol ? STORAGE_ROOTDIR : STORAGE_IMAGES);
     if (job->code == ATL_OK)
         job->code = storage_plan_alloc(job->storage, &options, plan, &job->err);
-    plan->may_be_dirty = true;
+    if (job->code == ATL_OK)
+        storage_job_expect_zeros(job, plan->size_bytes);
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else

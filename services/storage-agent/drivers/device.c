@@ -1,12 +1,17 @@
 /* The device driver: everything but new volumes; see device.h. */
 #include "drivers/device.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "core/history.h"
 #include "drivers/bin.h"
+#include "drivers/kept.h"
+#include "tools/zeros.h"
 
 static enum atl_code device_activate(const struct storage_definition *storage, struct atl_error *err)
 {
@@ -193,6 +198,28 @@ static enum atl_code device_remove(const struct storage_definition *storage,
                                                   : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
+/* A qcow2 image never shows the unused part of its device. */
+static bool shows_old_data(const struct storage_usage *usage, const struct storage_volume *volume)
+{
+    return !usage->is_zeroed && volume->format == STORAGE_RAW && !volume->base;
+}
+
+static enum atl_code clear_new_part(const struct storage_definition *storage,
+                                    const struct storage_volume *volume, uint64_t old_bytes,
+                                    struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct storage_hold hold = {.is_brief = true};
+    Atoll__Storage__V1__WorkerReply *reply = NULL;
+    ATL_TRY(storage_holders_add(storage, volume, &hold, &arena, &reply, err));
+    ATL_CLOSE_AT_EXIT int fd = files_open(reply->path, O_RDWR | O_CLOEXEC);
+    const off_t end = fd >= 0 ? lseek(fd, 0, SEEK_END) : -1;
+    if (end < 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", reply->path, strerror(errno));
+    ATL_TRY(storage_write_zeros(fd, old_bytes, (uint64_t)end, NULL, err));
+    return fsync(fd) == 0 ? ATL_OK : storage_folder_copy_fail(err, volume->name);
+}
+
 static enum atl_code device_grow(const struct storage_definition *storage,
                                  const struct storage_volume *volume, uint64_t size_bytes, uint64_t *ret_size,
                                  struct atl_error *err)
@@ -203,12 +230,21 @@ static enum atl_code device_grow(const struct storage_definition *storage,
     if (size_bytes > STORAGE_SIZE_MAX)
         return atl_fail(err, ATL_E_INVALID, "size", "%" PRIu64 " bytes exceed the maximum volume size",
                         size_bytes);
+    /* A repeated request must not give the new part to the guest while the first one still clears it. */
+    ATL_CLEANUP(storage_kept_unlock) struct storage_kept_lock turn = {0};
+    struct storage_usage usage = {0};
+    ATL_TRY(device_read_usage(storage, &usage, err));
+    const bool clears = shows_old_data(&usage, volume);
+    if (clears)
+        ATL_TRY(storage_kept_lock(volume->file, &turn, err));
     enum atl_code code = device_inspect(storage, volume, &info, err);
     const uint64_t old_bytes = info.size_bytes;
     if (code == ATL_OK && volume->format == STORAGE_SUBVOL && old_bytes == 0)
         return atl_fail(err, ATL_E_INVALID, "size", "'%s' has no size limit", volume->name);
     if (code == ATL_OK && size_bytes > old_bytes) {
         code = storage_bin_call(storage, &call, size_bytes - old_bytes, err);
+        if (code == ATL_OK && clears)
+            code = clear_new_part(storage, volume, old_bytes, err);
         code = code == ATL_OK ? device_inspect(storage, volume, &info, err) : code;
     }
     *ret_size = info.size_bytes;

@@ -429,8 +429,6 @@ enum atl_code device_format_staging(const struct storage_definition *storage, co
     if (end < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
     *ret_size = (uint64_t)end;
-    if (!usage.is_zeroed)
-        ATL_TRY(storage_write_zeros(fd, 0, *ret_size < HEAD_BYTES ? *ret_size : HEAD_BYTES, NULL, err));
     return storage_make_file_system(fd, fs, usage.is_zeroed, NULL, err);
 }
 

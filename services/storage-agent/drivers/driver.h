@@ -64,7 +64,8 @@ struct storage_fs_options {
     int content_fd; /* >0: a folder whose files it gets */
 };
 
-/* Makes an ext4 file system. control gives cancellation, and may be NULL. */
+/* Makes an ext4 file system, after it has cleared a device that is not zeroed. control gives cancellation,
+ * and may be NULL. */
 ATL_MUST_CHECK enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs,
                                                       bool is_zeroed,
                                                       const struct storage_folder_copy *control,

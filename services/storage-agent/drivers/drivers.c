@@ -18,6 +18,7 @@
 #include "pure/json_write.h"
 #include "tool/ext4.h"
 #include "tools/run.h"
+#include "tools/zeros.h"
 
 #define FORMAT_TIMEOUT (50 * ATL_SECOND) /* without a job, a request waits for it */
 
@@ -57,11 +58,27 @@ enum atl_code storage_driver_require(const struct storage_definition *storage,
     return ATL_OK;
 }
 
+/* The free blocks of the file system must not show old data to a VM that gets the volume later. */
+static enum atl_code clear_device(int fd, const struct storage_folder_copy *control, struct atl_error *err)
+{
+    struct stat st;
+    if (fstat(fd, &st) != 0)
+        return storage_folder_copy_fail(err, NULL);
+    if (!S_ISBLK(st.st_mode))
+        return ATL_OK;
+    const off_t end = lseek(fd, 0, SEEK_END);
+    if (end < 0 || lseek(fd, 0, SEEK_SET) != 0)
+        return storage_folder_copy_fail(err, NULL);
+    return storage_write_zeros(fd, 0, (uint64_t)end, control, err);
+}
+
 enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs, bool is_zeroed,
                                        const struct storage_folder_copy *control, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const bool is_filled = fs->content_fd > 0;
+    if (!is_zeroed)
+        ATL_TRY(clear_device(fd, control, err));
     /* Then mkfs.ext4 opens the file as the agent's user, and NFS ignores its capabilities. */
     struct stat st;
     if (is_filled && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid != geteuid())

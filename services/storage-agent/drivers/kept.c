@@ -262,8 +262,9 @@ enum atl_code storage_kept_lock(const char *name, struct storage_kept_lock *ret_
     do
         ret_lock->fd = atl_lock_removable(ret_lock->path, false);
     while (ret_lock->fd < 0 && errno == EWOULDBLOCK && atl_wait_pause(&wait));
-    return ret_lock->fd >= 0 ? ATL_OK
-                             : atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot lock '%s' in the bin", name);
+    return ret_lock->fd >= 0
+               ? ATL_OK
+               : atl_fail(err, ATL_E_UNAVAILABLE, NULL, "an earlier change of '%s' still runs", name);
 }
 
 void storage_kept_unlock(struct storage_kept_lock *lock)

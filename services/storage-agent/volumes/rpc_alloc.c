@@ -267,6 +267,8 @@ void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
     if (job->code == ATL_OK && params->filesystem != NULL && op->plan.volume.format != STORAGE_RAW)
         job->code = atl_fail(&job->err, ATL_E_INVALID, "filesystem",
                              "only raw volumes can be formatted with a file system");
+    if (job->code == ATL_OK && !params->takes_job)
+        storage_job_expect_zeros(job, op->plan.size_bytes);
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else if (params->template_key != NULL && worker_keeps_templates(job->storage, op))

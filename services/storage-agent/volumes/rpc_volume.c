@@ -296,10 +296,12 @@ static void rpc_resize(struct storage_agent *agent, struct atl_request *request,
     struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
-    if (storage_job_volume(job, NULL, params->volid, "volid") != ATL_OK)
+    if (storage_job_volume(job, NULL, params->volid, "volid") != ATL_OK) {
         storage_job_fail(job);
-    else
-        storage_job_submit(job, params->fits_quota ? fit_quota : resize_volume);
+        return;
+    }
+    storage_job_expect_zeros(job, params->size_bytes);
+    storage_job_submit(job, params->fits_quota ? fit_quota : resize_volume);
 }
 
 /* --- ListOfGuest --- */

@@ -55,7 +55,7 @@ static bool is_foreign_draft(const struct worker_call *call, const struct worker
            strstr(lv->tags, draft_tag(call)) == NULL;
 }
 
-/* The tag is the one that tagged_only selects. The agent clears the start of the volume. */
+/* The tag is the one that tagged_only selects. The agent clears the volume. */
 static enum atl_code lvm_create(struct worker_call *call, struct atl_error *err)
 {
     if (worker_require(call->settings->vgname, "vgname", err) != ATL_OK)

@@ -34,6 +34,11 @@ static enum atl_code thin_status(struct worker_call *call, struct atl_error *err
         ATL_TRY(find_pool(call, &lvs, &pool, err));
     }
     ATL_TRY(worker_lvs_check_pool(pool, err));
+    /* Without zeroing, a small write shows the rest of a block that another volume has had. If the change
+     * fails, the agent writes the zeros. */
+    if (!pool->zeroes &&
+        WORKER_LVM(call, NULL, "lvchange", "--zero=y", worker_lvm_full_name(call, pool->name)) == ATL_OK)
+        ATL_TRY(find_pool(call, &lvs, &pool, err));
     for (const char **name = worker_lvs_stale_templates(&lvs, pool, atl_clock_wall_seconds(), call->arena);
          *name != NULL; name++)
         (void)!WORKER_LVM(call, NULL, "lvremove", "--yes",

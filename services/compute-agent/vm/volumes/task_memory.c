@@ -160,7 +160,6 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     request.name = atl_arena_format(&worker->arena, "vm-%" PRIu32 "-state-%s", request.vmid, label);
     pb_storage_alloc_request_set_purpose(&request, "images");
     pb_storage_alloc_request_set_format(&request, "raw");
-    pb_storage_alloc_request_set_may_be_dirty(&request, true);
     ATL_TRY(worker->driver->domain(worker->hypervisor, request.vmid, &xml, err));
     ATL_TRY(describe_saved_guest(worker, xml, &plain, err));
     ATL_TRY(compute_vm_alloc_volume(worker, &request, memory_bytes, &volid, err));
