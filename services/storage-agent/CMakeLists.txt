@@ -7,7 +7,7 @@ atl_core(storage_agent_core core/volume.c core/image.c core/offer.c core/plan.c 
 target_include_directories(storage_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_create.c drivers/dir_remove.c
   drivers/dir_snapshot.c drivers/dir_clone.c drivers/dir_backup.c drivers/dir_bitmap.c drivers/dir_download.c
-  drivers/dir_templates.c
+  drivers/dir_mount.c drivers/dir_templates.c
   drivers/dir_flatten.c drivers/dir_probe.c drivers/dir_replica.c drivers/pbs.c
   drivers/device.c drivers/device_create.c drivers/mounted.c worker/client.c worker/health.c worker/holders.c
   tools/zeros.c drivers/luns.c

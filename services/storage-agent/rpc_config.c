@@ -9,6 +9,7 @@
 #include "backup/listing.h"
 #include "backup/server.h"
 #include "core/secrets.h"
+#include "drivers/dir.h"
 #include "drivers/esxi_client.h"
 #include "pure/codec.h"
 #include "pure/storage_types.h"
@@ -257,6 +258,7 @@ static void on_activated(struct storage_job *job)
 static void activate_new(struct storage_job *job)
 {
     storage_health_forget(job->storage->id); /* an earlier attempt may have failed */
+    dir_forget_mount(job->storage);
     job->code = job->extra != NULL ? storage_server_probe(job, job->extra)
                                    : job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK && job->driver->is_import_server)

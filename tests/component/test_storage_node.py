@@ -240,6 +240,24 @@ class Storage(unittest.TestCase):
     def findings(self) -> list[Any]:
         return [finding for finding in self.env.rest.get("/cluster/check")["findings"] if finding["vmid"] >= 200]
 
+    def test_a_storage_waits_for_its_disk(self) -> None:
+        env, disk = self.env, f"{self.top}/usb"
+
+        def is_active() -> bool:
+            return bool(env.rest.get(env.path("storage"), storage="usb")[0]["active"])
+        env.run("mount", "--mkdir", "-t", "tmpfs", "none", disk)
+        env.rest.post("/storage", storage="usb", type="dir", path=f"{disk}/guests", content="images")
+        self.addCleanup(env.rest.delete, "/storage/usb", force=1)
+        env.run("umount", "--lazy", disk)
+        with self.assertRaisesRegex((ApiError, TaskError), f"nothing is mounted at '{disk}'"):
+            self.create(191, scsi0="usb:0.01")
+        self.assertEqual((is_active(), env.run("ls", "-A", disk).stdout), (False, ""))
+        env.run("mount", "-t", "tmpfs", "none", disk)
+        wait_for("the storage with its disk", 10, is_active)
+        env.run("umount", "--lazy", disk)
+        env.rest.put("/storage/usb", is_mountpoint="no")
+        wait_for("the storage without its disk", 10, is_active)
+
     def test_a_storage_needs_no_symbolic_links(self) -> None:
         self.shell("mkdir exfat; truncate -s 128M exfat.img; mkfs.exfat exfat.img >/dev/null")
         self.env.run("mount", "-t", "exfat-fuse", "-o", "loop,allow_other", f"{self.top}/exfat.img", f"{self.top}/exfat")

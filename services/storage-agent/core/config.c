@@ -202,6 +202,7 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
     storage->create_subdirs = config->has_create_subdirs ? config->create_subdirs : may_create;
     if (config->is_mountpoint != NULL)
         (void)storage_mountpoint_read(config->is_mountpoint, storage->path, arena, &storage->mountpoint);
+    storage->notices_mount = config->is_mountpoint == NULL && storage_access_of(storage) != STORAGE_MOUNTED;
     if (storage_access_of(storage) == STORAGE_MOUNTED) {
         if (config->path == NULL)
             storage->path = atl_arena_format(arena, "/mnt/pve/%s", storage->id);

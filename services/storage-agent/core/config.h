@@ -74,6 +74,7 @@ struct storage_definition {
     bool create_base; /* create the folder at `path` if it is missing */
     bool create_subdirs;
     const char *mountpoint; /* must be mounted for the storage to be active; NULL: no check */
+    bool notices_mount;     /* is_mountpoint is not set, so the node remembers the mount that holds `path` */
     enum storage_preallocation preallocation;
     uint32_t formats; /* those of the type, and qcow2 for chains */
     enum storage_format default_format;

@@ -44,6 +44,7 @@ enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_f
         return ATL_E_STATE;
     if (storage->mountpoint != NULL && check_mountpoint(storage, err) != ATL_OK)
         return ATL_E_STATE;
+    ATL_TRY(dir_check_noticed_mount(storage, err));
     int fd = files_open(storage->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: cannot open '%s': %s",
@@ -132,8 +133,9 @@ enum atl_code dir_create_folders(const struct storage_definition *storage, struc
     if (storage->mountpoint != NULL && storage->create_base) /* create no folders below a missing mount */
         ATL_TRY(check_mountpoint(storage, err));
     if (storage->path != NULL && storage->create_base && !files_exists(AT_FDCWD, storage->path))
-        ATL_TRY(create_base_folder(storage->path, err));
+        ATL_TRY(dir_check_noticed_mount(storage, err) ?: create_base_folder(storage->path, err));
     ATL_TRY(dir_open_root(storage, &root, err));
+    dir_notice_mount(storage);
     enum atl_code code = ATL_OK;
     for (uint32_t i = 0; code == ATL_OK && storage->create_subdirs && i < STORAGE_CONTENTS; i++) {
         ATL_CLOSE_AT_EXIT int folder = -1;

@@ -69,6 +69,14 @@ enum atl_code dir_read_usage(const struct storage_definition *storage, struct st
 /* Waits for any answer of the folder, even an error. Errors: ATL_E_STATE it hangs. */
 ATL_MUST_CHECK enum atl_code dir_check_alive(const struct storage_definition *storage, struct atl_error *err);
 
+/* dir_mount.c. Errors: ATL_E_STATE the disk on which this node has seen the folder is not mounted. */
+ATL_MUST_CHECK enum atl_code dir_check_noticed_mount(const struct storage_definition *storage,
+                                                     struct atl_error *err);
+/* Remembers the mount of an active folder. */
+void dir_notice_mount(const struct storage_definition *storage);
+/* For a new storage, which may have the id and the path of an earlier one. */
+void dir_forget_mount(const struct storage_definition *storage);
+
 /* Driver functions in dir_download.c. */
 enum atl_code dir_begin_download(const struct storage_definition *storage, struct storage_slot *ret_slot,
                                  struct atl_error *err);

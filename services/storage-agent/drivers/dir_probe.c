@@ -109,6 +109,7 @@ static uint64_t hash_settings(const struct storage_definition *storage)
     uint64_t hash = atl_fnv64(ATL_FNV64_INIT, &storage->contents, sizeof storage->contents);
     hash = atl_fnv64(hash, &storage->create_base, sizeof storage->create_base);
     hash = atl_fnv64(hash, &storage->create_subdirs, sizeof storage->create_subdirs);
+    hash = atl_fnv64(hash, &storage->notices_mount, sizeof storage->notices_mount);
     hash = atl_fnv64_text(hash, storage->id);
     for (size_t i = 0; i < STORAGE_CONTENTS; i++)
         hash = atl_fnv64_text(hash, storage->dirs[i]);
@@ -181,6 +182,7 @@ static bool start_probe(struct folder *folder, const struct storage_definition *
                                                  .contents = storage->contents,
                                                  .create_base = storage->create_base,
                                                  .create_subdirs = storage->create_subdirs,
+                                                 .notices_mount = storage->notices_mount,
                                                  .mountpoint = copy_text(probe, storage->mountpoint)};
     for (size_t i = 0; i < STORAGE_CONTENTS; i++)
         probe->storage.dirs[i] = copy_text(probe, storage->dirs[i]);
