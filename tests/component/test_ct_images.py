@@ -163,6 +163,17 @@ class Images(NodeCase):
             self.create(132, rootfs="plain:0.03125")
         self.assertEqual((list(self.images.glob("132/*")), self.cached()), ([], []))
 
+    def test_a_damaged_image_is_not_copied(self) -> None:
+        self.upload(tar_bytes({**DEBIAN, "large": os.urandom(8 << 20), "balance": b"balance=1000"}))
+        self.create(150)
+        kept, = self.cached()
+        with kept.open("r+b") as image:
+            image.seek(image.read().index(b"balance=1000"))
+            image.write(b"balance=9000")
+        self.assertIn("extracting", self.create(151))
+        self.assertIn("reusing", self.create(152))
+        self.assertEqual([self.debug(self.root(vmid), "cat /balance") for vmid in (151, 152)], ["balance=1000"] * 2)
+
     def test_no_user_reaches_the_image_that_others_will_get(self) -> None:
         self.upload(tar_bytes({**DEBIAN, "large": os.urandom(8 << 20)}))
         self.create(140)

@@ -8,17 +8,24 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "drivers/dir.h"
+#include "io/block_digest.h"
+#include "io/log.h"
 #include "io/loop.h"
+#include "pure/fnv.h"
 
 #define TEMPLATES ".templates"
 /* The removal of a volume takes each FILE@NAME with it. No snapshot's name begins with a dot. */
-#define STAGING "@.template"
+#define STAGING          "@.template"
 
-enum { TEMPLATE_GIB_MAX = 2 };
+#define DIGEST_ATTRIBUTE "user.atoll.digest"
+
+enum { TEMPLATE_GIB_MAX = 2, DIGEST_BLOCK_BYTES = 64 << 10, DIGEST_TEXT_BYTES = 17 };
 /* As the kernel's documentation of ext4 has them. */
 enum { INCOMPATIBLE_FEATURES_AT = 0x460, NEEDS_RECOVERY = 0x4 };
 
@@ -131,6 +138,31 @@ static bool can_unpack(int templates, uint64_t size_bytes)
     return free_bytes >= size_bytes || free_bytes >= (uint64_t)TEMPLATE_GIB_MAX << 30;
 }
 
+/* Detects damage, and not an attack: only the agent can write these images. Holes count as zeros. */
+static bool digest_image(int image, uint64_t size_bytes, char ret_text[DIGEST_TEXT_BYTES])
+{
+    ATL_BLOCK_READER_AT_EXIT struct atl_block_reader reader;
+    uint64_t hash = ATL_FNV64_INIT;
+    atl_block_reader_init(&reader, image, DIGEST_BLOCK_BYTES);
+    for (uint64_t number = 0; number * DIGEST_BLOCK_BYTES < size_bytes; number++) {
+        struct atl_block_digest digest = {0};
+        if (!atl_block_read(&reader, number, &digest))
+            return false;
+        if (!reader.is_zero)
+            hash = atl_fnv64(atl_fnv64(hash, &number, sizeof number), digest.bytes, sizeof digest.bytes);
+    }
+    (void)snprintf(ret_text, DIGEST_TEXT_BYTES, "%016" PRIx64, hash);
+    return true;
+}
+
+static bool is_intact(int image, uint64_t size_bytes)
+{
+    char stored[DIGEST_TEXT_BYTES] = "";
+    char found[DIGEST_TEXT_BYTES] = "";
+    return fgetxattr(image, DIGEST_ATTRIBUTE, stored, sizeof stored - 1) > 0 &&
+           digest_image(image, size_bytes, found) && strcmp(stored, found) == 0;
+}
+
 int dir_open_template(const struct storage_definition *storage, const char *key, uint64_t size_bytes)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -141,8 +173,16 @@ int dir_open_template(const struct storage_definition *storage, const char *key,
     ATL_CLOSE_AT_EXIT int fd =
         openat(templates, image_name(key, size_bytes, &arena), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     const bool is_kept = fd >= 0 && fstat(fd, &st) == 0 && (uint64_t)st.st_size == size_bytes;
-    if (is_kept && has_room(templates, used_bytes(&st)))
-        return ATL_STEAL_FD(fd);
+    if (is_kept && has_room(templates, used_bytes(&st))) {
+        if (is_intact(fd, size_bytes))
+            return ATL_STEAL_FD(fd);
+        atl_log(ATL_WARNING, "kept-image-damaged",
+                "an image in " TEMPLATES
+                " of storage '%s' lacks or fails its digest; unpacking its template again",
+                storage->id);
+        (void)unlinkat(templates, image_name(key, size_bytes, &arena), 0); /* or the next creation does */
+        return -1;
+    }
     if (is_kept || !can_unpack(templates, size_bytes))
         (void)keep_newest(templates, 0); /* the new container may need their space */
     return -1;
@@ -191,9 +231,11 @@ static void keep_image(const struct storage_definition *storage, int staged, con
     const char *name = image_name(key, (uint64_t)st.st_size, &arena);
     if (files_exists(templates, name)) /* another creation was faster */
         return;
+    char digest[DIGEST_TEXT_BYTES] = "";
     ATL_CLOSE_AT_EXIT int copy = openat(templates, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (copy >= 0 && storage_folder_copy_data(&folder_copy, staged, copy, NULL) == ATL_OK &&
-        fsync(copy) == 0 &&
+    if (copy >= 0 && digest_image(staged, (uint64_t)st.st_size, digest) &&
+        files_set_attribute(copy, DIGEST_ATTRIBUTE, digest) == 0 &&
+        storage_folder_copy_data(&folder_copy, staged, copy, NULL) == ATL_OK && fsync(copy) == 0 &&
         linkat(AT_FDCWD, atl_arena_format(&arena, "/proc/self/fd/%d", copy), templates, name,
                AT_SYMLINK_FOLLOW) == 0)
         (void)keep_newest(templates, ATL_KEPT_TEMPLATES_MAX);

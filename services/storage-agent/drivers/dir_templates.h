@@ -11,7 +11,7 @@
 #include "drivers/driver.h"
 
 bool dir_keeps_templates(const struct storage_definition *storage);
-/* Returns -1 if the storage lacks this image, or the room for a copy beside it. */
+/* Returns -1 if the storage lacks this image, or the room for a copy beside it. Removes a damaged image. */
 int dir_open_template(const struct storage_definition *storage, const char *key, uint64_t size_bytes);
 
 /* Makes the staging image of a volume, with an empty file system. */
