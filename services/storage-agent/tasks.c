@@ -197,6 +197,26 @@ enum atl_code storage_check_received(int fd, const struct storage_volume *volume
     return storage_source_probe(fd, volume->file, &format, &size_bytes, err);
 }
 
+/* Other users create their guests from the present file, so replacing it is a deletion. */
+static enum atl_code check_replacement(const struct storage_target *target,
+                                       const struct storage_volume *volume,
+                                       const Atoll__Storage__V1__CopyJob *job, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int present = -1;
+    struct atl_error cause = {0};
+    if (job->may_delete)
+        return ATL_OK;
+    const enum atl_code code = target->driver->open(target->storage, volume, &present, &cause);
+    if (code == ATL_E_ABSENT || (code == ATL_OK && storage_source_is_upload_of(present, job->uploader ?: "")))
+        return ATL_OK;
+    if (code != ATL_OK)
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
+    return atl_fail(err, ATL_E_DENIED, "filename",
+                    "'%s' exists and is not your upload; choose another name, because replacing it needs "
+                    "Datastore.Allocate on /storage/%s",
+                    volume->name, job->storage);
+}
+
 static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -218,6 +238,10 @@ static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
         code = storage_task_check_sum(task, slot.fd, job->checksum_algorithm, job->checksum, err);
     if (code == ATL_OK)
         code = storage_check_received(slot.fd, &slot.volume, err);
+    if (code == ATL_OK)
+        code = check_replacement(&target, &slot.volume, job, err);
+    if (code == ATL_OK && job->uploader != NULL)
+        storage_source_set_uploader(slot.fd, job->uploader);
     if (code == ATL_OK)
         code = target.driver->commit(target.storage, &slot, err);
     target.driver->discard(target.storage, &slot);

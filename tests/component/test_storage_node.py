@@ -192,6 +192,22 @@ class Storage(unittest.TestCase):
                 self.env.rest.wait(self.env.rest.upload(self.env.name, "disks", "import", self.top / "upload", name=name))
             self.assertFalse((self.top / "import" / name).exists())
 
+    def test_an_upload_replaces_only_the_own_file(self) -> None:
+        self.env.rest.post("/access/roles", roleid="Uploader", privs="Datastore.AllocateTemplate,Datastore.Audit")
+        uploader = self.user("uploader", {"/storage/disks": "Uploader"})
+
+        def upload(rest: Rest, name: str, text: str) -> None:
+            (self.top / "upload").write_text(text)
+            self.env.rest.wait(rest.upload(self.env.name, "disks", "iso", self.top / "upload", name=name))
+        self.addCleanup(self.shell, "rm -f template/iso/common.iso template/iso/own.iso")
+        upload(self.env.rest, "common.iso", "of the administrator")
+        with self.assertRaisesRegex(TaskError, "is not your upload"):
+            upload(uploader, "common.iso", "of the user")
+        for rest, text in ((uploader, "first"), (uploader, "second"), (self.env.rest, "third")):
+            upload(rest, "own.iso", text)
+        self.assertEqual([(self.top / "template/iso" / name).read_text() for name in ("common.iso", "own.iso")],
+                         ["of the administrator", "third"])
+
     def test_a_guests_raw_disk_stays_raw(self) -> None:
         self.shell("mkdir -p images/120; cp disk.qcow2 images/120/vm-120-disk-0.raw")
         self.env.atoll("vm", "create", "--vmid", "121", "--scsi0", "disks:0,import-from=disks:120/vm-120-disk-0.raw",

@@ -562,6 +562,8 @@ void storage_rpc_upload(struct storage_agent *agent, struct atl_request *request
     spec.checksum = upload->checksum;
     spec.checksum_algorithm = upload->checksum_algorithm;
     spec.filename = upload->filename;
+    pb_storage_copy_job_set_uploader(&spec, request_user(request));
+    pb_storage_copy_job_set_may_delete(&spec, storage_job_may_allocate(job, upload->storage));
     char upid[ATL_UPID_MAX] = "";
     job->code = storage_task_begin(agent, request, "imgcopy", "", &spec.base, upid, &job->err);
     if (job->code != ATL_OK) {

@@ -7,6 +7,7 @@
 #include "bus/handlers.h"
 #include "core/images/url.h"
 #include "images/download.h"
+#include "pure/text.h"
 
 #define CHECK_TIMEOUT (10 * ATL_SECOND)
 
@@ -129,10 +130,15 @@ static void handle_check(struct storage_agent *agent, struct atl_request *reques
 /* job->output is the DownloadJob. */
 static void start_planned(struct storage_job *job)
 {
-    if (job->code == ATL_OK)
-        storage_download_start(job, (const Atoll__Image__V1__DownloadJob *)job->output, NULL);
-    else
+    if (job->code != ATL_OK) {
         storage_job_fail(job);
+        return;
+    }
+    Atoll__Image__V1__DownloadJob *download = (void *)job->output;
+    const char *storage = atl_arena_strndup(&job->arena, download->volid, strcspn(download->volid, ":"));
+    if (atl_text_is(download->if_exists, "replace") && !storage_job_may_allocate(job, storage))
+        pb_image_download_job_set_if_exists(download, "renew");
+    storage_download_start(job, download, NULL);
 }
 
 static void plan_image(struct storage_job *job)

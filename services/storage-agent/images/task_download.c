@@ -9,6 +9,7 @@
 #include "drivers/bin.h"
 #include "images/download.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 #include "task/undone.h"
 #include "task/wait.h"
 #include "tools/source.h"
@@ -54,7 +55,8 @@ static enum atl_code check_existing(struct download_op *op, bool *ret_is_needed,
     *ret_is_needed = strcmp(rule, "replace") == 0 ||
                      op->target.driver->open(op->target.storage, &op->volume, &fd, NULL) != ATL_OK ||
                      (strcmp(rule, "keep") == 0 &&
-                      !storage_origin_fits(storage_source_origin(fd, &op->arena), op->job->origin));
+                      !storage_origin_fits(storage_source_origin(fd, &op->arena), op->job->origin)) ||
+                     (strcmp(rule, "renew") == 0 && !atl_text_is(storage_source_origin(fd, &op->arena), ""));
     if (*ret_is_needed)
         return ATL_OK;
     const bool can_compare = fetch->algorithm != NULL && op->job->unpacker == NULL;

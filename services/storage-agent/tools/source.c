@@ -234,6 +234,21 @@ const char *storage_source_origin(int fd, struct atl_arena *arena)
     return atl_arena_strdup(arena, origin);
 }
 
+static const char uploader_attribute[] = "user.atoll.uploader";
+
+void storage_source_set_uploader(int fd, const char *user)
+{
+    /* Without the mark, replacing needs the right to delete. */
+    (void)files_set_attribute(fd, uploader_attribute, user);
+}
+
+bool storage_source_is_upload_of(int fd, const char *user)
+{
+    char uploader[256] = "";
+    return fgetxattr(fd, uploader_attribute, uploader, sizeof uploader - 1) > 0 &&
+           strcmp(uploader, user) == 0;
+}
+
 bool storage_source_is_plain_qcow2(int fd)
 {
     enum { VERSION_AT = 4, SNAPSHOTS_AT = 60, INCOMPATIBLE_AT = 72, AUTOCLEAR_AT = 88 };

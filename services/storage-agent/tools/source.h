@@ -53,6 +53,9 @@ bool storage_source_is_trusted(int fd);
 /* The origin of a download; see storage_origin_fits(). */
 void storage_source_set_origin(int fd, const char *origin);
 const char *storage_source_origin(int fd, struct atl_arena *arena);
+/* The same for the user who has uploaded a file. A file without that mark is nobody's upload. */
+void storage_source_set_uploader(int fd, const char *user);
+bool storage_source_is_upload_of(int fd, const char *user);
 /* True for version 3 without snapshots, bitmaps and features that another QEMU could lack. */
 bool storage_source_is_plain_qcow2(int fd);
 
