@@ -95,6 +95,15 @@ const struct worker_dataset *worker_zfs_find(const struct worker_datasets *datas
     return NULL;
 }
 
+bool worker_zfs_is_guest_folder(const char *name)
+{
+    static const char *const prefixes[] = {"subvol-", "basevol-", "new-subvol-", "new-basevol-", "bin-1-"};
+    for (size_t i = 0; i < ATL_COUNT(prefixes); i++)
+        if (atl_text_begins(name, prefixes[i]))
+            return true;
+    return false;
+}
+
 char *worker_zfs_child(const char *pool, char *name)
 {
     const size_t length = strlen(pool);

@@ -40,6 +40,9 @@ const struct worker_dataset *worker_zfs_find(const struct worker_datasets *datas
 /* Returns the last part of a name directly below the pool, or NULL. */
 char *worker_zfs_child(const char *pool, char *name);
 
+/* True for the name of a container's file system, also as a draft or in the bin. */
+bool worker_zfs_is_guest_folder(const char *name);
+
 /* Returns the usage of the dataset and its warnings. health: "HEALTH\tCAPACITY\tGUID" of its pool. */
 Atoll__Storage__V1__WorkerStatus *worker_zfs_judge(const struct worker_datasets *datasets,
                                                    const struct worker_dataset *pool, const char *health,

@@ -1,8 +1,11 @@
 /* The type zfspool: zvols and file systems in a pool of this node. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "drivers/zfs.h"
@@ -95,6 +98,39 @@ static enum atl_code wait_for_zvol(struct worker_call *call, const char *dataset
     return atl_fail(err, ATL_E_IO, NULL, "udev has not created %s", call->out->path);
 }
 
+static bool holds_only_guests(const char *path)
+{
+    DIR *stream = opendir(path);
+    if (stream == NULL)
+        return false;
+    bool has_other = false;
+    for (const struct dirent *entry = NULL; !has_other && (entry = readdir(stream)) != NULL;)
+        has_other = entry->d_name[0] != '.' && !worker_zfs_is_guest_folder(entry->d_name);
+    (void)closedir(stream);
+    return !has_other;
+}
+
+/*
+ * Closes the folder above a container's files to all accounts but root and storage-agent. The container's own
+ * folder must keep its mode. A folder that also holds other data stays open, because its users need it.
+ */
+static enum atl_code close_folder_above(const struct worker_call *call, const char *mountpoint,
+                                        struct atl_error *err)
+{
+    const char *slash = strrchr(mountpoint, '/');
+    if (slash == NULL || slash == mountpoint)
+        return ATL_OK;
+    const char *folder = atl_arena_strndup(call->arena, mountpoint, (size_t)(slash - mountpoint));
+    struct stat st;
+    if (stat(folder, &st) != 0 || (st.st_mode & S_IRWXO) == 0 || !holds_only_guests(folder))
+        return ATL_OK;
+    const struct passwd *agent = getpwnam("atoll-storage");
+    if ((chown(folder, (uid_t)-1, agent != NULL ? agent->pw_gid : 0) == 0 && chmod(folder, 0750) == 0) ||
+        errno == EROFS || errno == ENOSPC) /* a container must start on such a pool too */
+        return ATL_OK;
+    return atl_fail(err, ATL_E_IO, NULL, "cannot close '%s' to other accounts: %s", folder, strerror(errno));
+}
+
 static enum atl_code pool_activate(struct worker_call *call, struct atl_error *err)
 {
     const struct worker_dataset *dataset = NULL;
@@ -105,7 +141,9 @@ static enum atl_code pool_activate(struct worker_call *call, struct atl_error *e
         return atl_fail(err, ATL_E_IO, NULL, "'%s' has no mount point; give one to '%s' with zfs set",
                         dataset->name, call->settings->pool);
     call->out->path = dataset->mountpoint;
-    return dataset->is_mounted ? ATL_OK : WORKER_ZFS(call, err, "mount", dataset->name);
+    if (!dataset->is_mounted)
+        ATL_TRY(WORKER_ZFS(call, err, "mount", dataset->name));
+    return close_folder_above(call, dataset->mountpoint, err);
 }
 
 /* ZFS does not see the writes that wait in the page cache of a zvol. */

@@ -139,15 +139,25 @@ static void a_subvolume_lies_with_its_guest(void **state)
     assert_null(worker_subvolume_snapshot("vm-100-disk-1", "vm-100-disk-10@one"));
 }
 
+static void only_the_folders_of_containers_let_a_mount_point_be_closed(void **state)
+{
+    (void)state;
+    assert_true(worker_zfs_is_guest_folder("subvol-100-disk-0"));
+    assert_true(worker_zfs_is_guest_folder("bin-1-3fa2c9-0-subvol-100-disk-0"));
+    assert_false(worker_zfs_is_guest_folder("photos"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_report_gives_sizes_origins_and_warnings),
-                                       cmocka_unit_test(a_pool_is_never_an_option_or_a_snapshot),
-                                       cmocka_unit_test(a_lun_is_found_by_its_whole_device),
-                                       cmocka_unit_test(an_acl_has_its_own_numbers),
-                                       cmocka_unit_test(no_pool_comes_from_the_volume_of_a_guest),
-                                       cmocka_unit_test(the_remembered_guid_decides_between_pools),
-                                       cmocka_unit_test(an_import_mounts_what_zfs_would),
-                                       cmocka_unit_test(a_subvolume_lies_with_its_guest)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_report_gives_sizes_origins_and_warnings),
+        cmocka_unit_test(only_the_folders_of_containers_let_a_mount_point_be_closed),
+        cmocka_unit_test(a_pool_is_never_an_option_or_a_snapshot),
+        cmocka_unit_test(a_lun_is_found_by_its_whole_device),
+        cmocka_unit_test(an_acl_has_its_own_numbers),
+        cmocka_unit_test(no_pool_comes_from_the_volume_of_a_guest),
+        cmocka_unit_test(the_remembered_guid_decides_between_pools),
+        cmocka_unit_test(an_import_mounts_what_zfs_would),
+        cmocka_unit_test(a_subvolume_lies_with_its_guest)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
