@@ -167,6 +167,13 @@ bool storage_bin_frees_late(const struct storage_definition *storage)
            !type->shares_blocks;
 }
 
+/* The volumes of a volume group have all their space, so only an allocation needs more. */
+uint64_t storage_bin_capacity(const struct storage_definition *storage, const struct storage_usage *usage)
+{
+    const struct atl_storage_type *type = atl_storage_type_of(storage->type_name);
+    return type->kind == ATL_STORAGE_GROUP && !type->is_plugin ? 0 : storage_usage_capacity(usage);
+}
+
 /* Waits a little for the expected space, because a folder may lie on ZFS. Returns 0 if it cannot be read. */
 static uint64_t read_avail_again(const struct storage_definition *storage, uint64_t expected_bytes)
 {

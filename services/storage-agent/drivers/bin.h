@@ -27,6 +27,8 @@ uint64_t storage_bin_bytes(const struct storage_definition *storage);
 /* True if the free space of the storage shows a removal only after some seconds, as on ZFS, btrfs and Ceph.
  */
 bool storage_bin_frees_late(const struct storage_definition *storage);
+/* Returns the capacity from which the floor of free space follows, or 0 if the storage needs no floor. */
+uint64_t storage_bin_capacity(const struct storage_definition *storage, const struct storage_usage *usage);
 /* Removes entries that hold this much, because the storage is almost full. */
 void storage_bin_relieve(const struct storage_definition *storage, uint64_t bytes);
 /* Removes the volumes of these marked entries. */

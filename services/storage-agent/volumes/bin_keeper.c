@@ -71,7 +71,7 @@ static void watch_storage(struct storage_job *job)
     const bool is_borrowed = dir_receives_backup(job->storage);
     if (job->driver->read_usage(job->storage, &usage, NULL) != ATL_OK)
         return;
-    const struct atl_bin_space space = {.capacity_bytes = storage_usage_capacity(&usage),
+    const struct atl_bin_space space = {.capacity_bytes = storage_bin_capacity(job->storage, &usage),
                                         .avail_bytes = usage.avail_bytes,
                                         .bin_bytes = op->bin_bytes,
                                         .is_borrowed = is_borrowed,
