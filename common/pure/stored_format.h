@@ -16,8 +16,9 @@
 #define ATL_STORED_FORMAT_RELEASE "0.4"
 
 enum {
-    ATL_STORED_FORMAT_UNNUMBERED = 5, /* a tree without the file has this format or an earlier one */
-    ATL_STORED_FORMAT_UNWATCHED = 6,  /* all managers of HA know the flag `unwatched` of a heartbeat */
+    ATL_STORED_FORMAT_UNNUMBERED = 5,  /* a tree without the file has this format or an earlier one */
+    ATL_STORED_FORMAT_UNWATCHED = 6,   /* all managers of HA know the flag `unwatched` of a heartbeat */
+    ATL_STORED_FORMAT_SAFE_REALMS = 6, /* a directory's realm has the safe defaults */
 };
 
 /*

@@ -82,12 +82,12 @@ class ActiveDirectory(unittest.TestCase):
 
     def test_a_connection_without_encryption_names_the_mode(self) -> None:
         with self.assertRaisesRegex(ApiError, r"mode: .*requires encryption; set mode to ldaps or ldap\+starttls"):
-            self.add_realm("plain", mode=None, **{"check-connection": 1})
-        self.add_realm("plain", mode=None)
+            self.add_realm("plain", mode="ldap", **{"check-connection": 1})
+        self.add_realm("plain", mode="ldap")
         self.env.rest.post("/access/users", userid="mary_ann@plain")
         with self.assertRaisesRegex(ApiError, "requires encryption"):
             self.client().login("mary_ann@plain", PASSWORD)
-        self.env.rest.put("/access/domains/plain", mode="ldap+starttls")
+        self.env.rest.put("/access/domains/plain", delete="mode")
         self.client().login("mary_ann@plain", PASSWORD)
 
 

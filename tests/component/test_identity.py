@@ -338,12 +338,13 @@ class Ldap(Case):
         login("anna@spare")
 
     def test_tls_checks_the_certificate(self) -> None:
-        for mode, port in (("ldaps", self.directory.port + 1), ("ldap+starttls", self.directory.port)):
+        plain = self.directory.port
+        for mode, port in (("ldaps", plain + 1), ("ldap+starttls", plain), (None, plain)):
             settings = {**self.directory.settings(), "mode": mode, "port": port, "sslversion": "tlsv1_3"}
             test = "/access/domains/secure/test"
-            self.assertIn("not trusted", self.refused(500, env.rest.post, test, verify=1, **settings))
-            self.assertEqual(env.rest.post(test, verify=1, capath=self.directory.certificate, **settings)["users"], 3)
-            self.assertEqual(env.rest.post(test, **settings)["users"], 3)
+            self.assertIn("not trusted", self.refused(500, env.rest.post, test, **settings))
+            self.assertEqual(env.rest.post(test, capath=self.directory.certificate, **settings)["users"], 3)
+            self.assertEqual(env.rest.post(test, verify=0, **settings)["users"], 3)
 
     def test_active_directory_ignores_case(self) -> None:
         settings = {**self.directory.settings(), "type": "ad", "domain": "example.org", "base_dn": None, "user_attr": None}

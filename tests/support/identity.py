@@ -160,8 +160,8 @@ class Directory(Server):
 
     def settings(self) -> dict[str, Any]:
         """Returns the parameters of a realm."""
-        return {"type": "ldap", "server1": self.address, "port": self.port, "base_dn": PEOPLE, "group_dn": GROUPS,
-                "user_attr": "uid", "bind_dn": READER, "password": READER_PASSWORD}
+        return {"type": "ldap", "server1": self.address, "port": self.port, "mode": "ldap", "base_dn": PEOPLE,
+                "group_dn": GROUPS, "user_attr": "uid", "bind_dn": READER, "password": READER_PASSWORD}
 
     def add(self, ldif: str) -> None:
         subprocess.run(["ldapmodify", "-a", "-M", "-x", "-H", f"ldap://{self.address}:{self.port}", "-D", f"cn=admin,{SUFFIX}",

@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 
 #include "atoll/access/v1/realms.msg.h"
+#include "core/migrations/migrations.h"
 #include "identity/identity.h"
 #include "io/process.h"
 #include "pure/pack.h"
@@ -163,7 +164,9 @@ Atoll__Access__V1__HelperRequest *config_helper_request(const struct config_serv
     size_t size = 0;
     const char *secret = config_text_ahead(config, config_realm_secret_path(realm->realm, arena), &size);
     pb_access_helper_request_set_job(input, job);
-    input->realm = realm;
+    const uint32_t format = config_format_of(config_store_ahead(config->store));
+    input->realm =
+        config_realm_is_directory(realm) ? config_realm_with_defaults(realm, format, arena) : realm;
     input->secret = realm->settings->server->client_key; /* a file from elsewhere may hold it */
     if (input->secret == NULL && size > 0)
         input->secret = atl_arena_strndup(arena, secret, strcspn(secret, "\r\n"));

@@ -6,6 +6,8 @@
 #include "core/identity/realms.h"
 #include "core/identity/spelling.h"
 #include "core/identity/sync.h"
+#include "core/migrations/migrations.h"
+#include "pure/stored_format.h"
 
 static struct atl_arena arena;
 static struct atl_warnings warnings;
@@ -92,6 +94,55 @@ static void a_faulty_line_does_not_turn_tls_off(void **state)
     assert_true(settings_of("corp")->server->verify);
 }
 
+/* Returns the mode of the realm "corp", and whether it checks the certificate. */
+static const char *describe_connection(const char *text, uint32_t format)
+{
+    read_text(text);
+    const Atoll__Access__V1__ServerSettings *server =
+        config_realm_with_defaults(config_realms_find(&realms, "corp"), format, &arena)->settings->server;
+    return atl_arena_format(&arena, "%s %d", server->mode, server->verify);
+}
+
+/* Returns domains.cfg after its migration. */
+static const char *migrate_text(const char *text)
+{
+    struct config_tree tree;
+    struct atl_error err = {0};
+    config_tree_init(&tree, 1);
+    assert_atl_ok(config_tree_load(&tree, CONFIG_DOMAINS, text, strlen(text), 1, &err), &err);
+    struct config_ops ops = {.arena = &arena};
+    assert_non_null(config_migration_plan(&tree, ATL_STORED_FORMAT_SAFE_REALMS, &ops));
+    config_tree_done(&tree);
+    if (strcmp(ops.items[0].path, CONFIG_DOMAINS) != 0)
+        return text;
+    return atl_arena_strndup(&arena, (const char *)ops.items[0].bytes, ops.items[0].size);
+}
+
+static void a_new_realm_protects_passwords_and_an_old_one_keeps_working(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text, *fresh, *old, *migrated;
+    } cases[] = {
+        {"ldap: corp\n\tserver1 a\n", "ldap+starttls 1", "ldap 0", "ldap 1"},
+        {"ad: corp\n\tverify 1\n", "ldap+starttls 1", "ldap 1", "ldap 1"},
+        {"ad: corp\n\tmode ldaps\n", "ldaps 1", "ldaps 0", "ldaps 0"},
+        {"ldap: corp\n\tsecure 1\n", "ldaps 1", "ldaps 0", "ldaps 0"},
+        {"ldap: corp\n\tsecure 0\n", "ldap 1", "ldap 0", "ldap 1"},
+        {"ldap: corp\n\tmode ldpas\n", "ldaps 1", "ldaps 0", "ldaps 0"},
+        {"ldap: corp\n\tmode ldaps\n\tverfy 1\n", "ldaps 1", "ldaps 1", "ldaps 1"},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const char *migrated = migrate_text(cases[i].text);
+        assert_string_equal(describe_connection(cases[i].text, ATL_STORED_FORMAT), cases[i].fresh);
+        assert_string_equal(describe_connection(cases[i].text, ATL_STORED_FORMAT_UNNUMBERED), cases[i].old);
+        assert_string_equal(describe_connection(migrated, ATL_STORED_FORMAT), cases[i].migrated);
+        assert_ptr_equal(migrate_text(migrated), migrated);
+    }
+    const char *others = "pve: pve\n\tdefault 1\n\nopenid: sso\n\tclient-id a\n\nldap: corp\n\tmode ldap\n";
+    assert_ptr_equal(migrate_text(others), others);
+}
+
 static void a_realm_does_not_touch_the_groups_of_one_with_a_longer_name(void **state)
 {
     (void)state;
@@ -167,6 +218,7 @@ int main(void)
         cmocka_unit_test_teardown(a_faulty_line_is_reported, forget),
         cmocka_unit_test_teardown(a_second_factor_is_never_overlooked, forget),
         cmocka_unit_test_teardown(a_faulty_line_does_not_turn_tls_off, forget),
+        cmocka_unit_test_teardown(a_new_realm_protects_passwords_and_an_old_one_keeps_working, forget),
         cmocka_unit_test_teardown(a_realm_does_not_touch_the_groups_of_one_with_a_longer_name, forget),
         cmocka_unit_test(a_directory_closes_an_account_in_three_ways),
         cmocka_unit_test_teardown(a_name_of_the_directory_becomes_an_id, forget),

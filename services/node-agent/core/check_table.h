@@ -251,6 +251,15 @@ static const struct node_check node_plan_unfenced = {
     .remedy = "Keep that site off the guests' networks until this cluster has reached it.",
 };
 
+static const struct node_check node_realm_unprotected = {
+    .code = "realm-unprotected",
+    .kind = "realm",
+    .text = "These realms send passwords in clear text, or to a server that they do not check: {1}.",
+    .remedy = "Give the server a certificate, and set capath if your own CA has issued it. Then run 'atoll "
+              "access realm set REALM --delete mode,secure,verify --check-connection 1'. For a server with "
+              "ldaps, delete only verify.",
+};
+
 static const struct node_check node_repository_unsafe = {
     .code = "repository-unsafe",
     .kind = "repository",

@@ -397,6 +397,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {.kind = "notification", .run = check_notifications},
         {.kind = "repository", .run = check_repositories},
         {.kind = "firewall", .run = check_firewall},
+        {.kind = "realm", .run = node_check_realms},
         {.kind = "site", .run = node_check_sites},
         {.kind = "fleet", .run = node_check_fleets},
         {.kind = "recovery", .run = node_check_plans},

@@ -64,6 +64,8 @@ ATL_MUST_CHECK enum atl_code node_check_host_name(struct atl_oneshot *call, stru
                                                   struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_packages(struct atl_oneshot *call, struct node_checks *checks,
                                                  struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_check_realms(struct atl_oneshot *call, struct node_checks *checks,
+                                               struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_sites(struct atl_oneshot *call, struct node_checks *checks,
                                               struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_fleets(struct atl_oneshot *call, struct node_checks *checks,

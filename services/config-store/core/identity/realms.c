@@ -9,6 +9,7 @@
 #include "pure/array.h"
 #include "pure/format.h"
 #include "pure/lines.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 
 #define DIRECTORY_SETTINGS                                                                                   \
@@ -63,6 +64,25 @@ bool config_realm_is_openid(const Atoll__Access__V1__Realm *realm)
 bool config_realm_ignores_case(const Atoll__Access__V1__Realm *realm)
 {
     return realm->settings->server->has_case_sensitive && !realm->settings->server->case_sensitive;
+}
+
+Atoll__Access__V1__Realm *config_realm_with_defaults(const Atoll__Access__V1__Realm *realm, uint32_t format,
+                                                     struct atl_arena *arena)
+{
+    Atoll__Access__V1__Realm *copy = atl_arena_copy(arena, realm, sizeof *realm);
+    copy->settings = atl_arena_copy(arena, realm->settings, sizeof *realm->settings);
+    Atoll__Access__V1__ServerSettings *server =
+        atl_arena_copy(arena, realm->settings->server, sizeof *realm->settings->server);
+    copy->settings->server = server;
+
+    const bool is_safe = format >= ATL_STORED_FORMAT_SAFE_REALMS;
+    if (server->mode == NULL && server->has_secure)
+        pb_access_server_settings_set_mode(server, server->secure ? "ldaps" : "ldap");
+    if (server->mode == NULL)
+        pb_access_server_settings_set_mode(server, is_safe ? "ldap+starttls" : "ldap");
+    if (!server->has_verify)
+        pb_access_server_settings_set_verify(server, is_safe);
+    return copy;
 }
 
 /* --- reading --- */

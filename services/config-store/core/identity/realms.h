@@ -36,6 +36,13 @@ bool config_realm_is_directory(const Atoll__Access__V1__Realm *realm); /* ldap o
 bool config_realm_is_openid(const Atoll__Access__V1__Realm *realm);
 bool config_realm_ignores_case(const Atoll__Access__V1__Realm *realm);
 
+/*
+ * Returns a copy of a directory's realm in which `mode` and `verify` are set. Their defaults depend on the
+ * format of the tree. The copy borrows the realm's texts.
+ */
+Atoll__Access__V1__Realm *config_realm_with_defaults(const Atoll__Access__V1__Realm *realm, uint32_t format,
+                                                     struct atl_arena *arena);
+
 /* Returns the file with the bind password or the client key. */
 char *config_realm_secret_path(const char *name, struct atl_arena *arena);
 /* Returns the directory's attribute for "email", "firstname", "lastname" or "comment". */

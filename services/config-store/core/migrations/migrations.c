@@ -11,6 +11,7 @@ static const struct {
     config_migration_fn *plan;
 } migrations[] = {
     {6, "identities of guests", config_migrate_identities},
+    {6, "defaults of realms", config_migrate_realms},
 };
 
 uint32_t config_format_of(const struct config_tree *tree)

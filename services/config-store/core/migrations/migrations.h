@@ -38,5 +38,6 @@ ATL_MUST_CHECK enum atl_code config_migrate_tree(struct config_tree *tree, uint3
 /* The migrations. Each one may stop after CONFIG_TXN_OPS_MAX changes, because it is called again. */
 typedef void config_migration_fn(const struct config_tree *tree, struct config_ops *ops);
 config_migration_fn config_migrate_identities;
+config_migration_fn config_migrate_realms;
 
 #endif

@@ -74,11 +74,11 @@ const char *config_ldap_user_attribute(const struct config_ldap *ldap)
     return ldap->job->server->user_attr ?: "sAMAccountName";
 }
 
+/* config-store sets `mode` and `verify` in each request; see config_realm_with_defaults(). */
 static const char *mode_of(const Atoll__Access__V1__ServerSettings *server)
 {
-    if (server->mode != NULL)
-        return server->mode;
-    return server->secure ? "ldaps" : "ldap";
+    atl_assert(server->mode != NULL);
+    return server->mode;
 }
 
 bool config_ldap_demands_tls(int result)
@@ -97,7 +97,7 @@ enum atl_code config_ldap_fail(const struct config_ldap *ldap, int result, const
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "no connection to the directory server %s%s",
                         ldap->host,
                         server->verify && strcmp(mode_of(server), "ldap") != 0
-                            ? ", or its certificate is not trusted for this name"
+                            ? ", or its certificate is not trusted for this name; capath must have its CA"
                             : "");
     if (config_ldap_demands_tls(result) && strcmp(mode_of(server), "ldap") == 0)
         return atl_fail(err, ATL_E_INVALID, "mode",
@@ -159,6 +159,18 @@ static bool set_tls(LDAP *handle, const Atoll__Access__V1__ServerSettings *serve
            ldap_set_option(handle, LDAP_OPT_X_TLS_NEWCTX, &is_server) == 0;
 }
 
+static enum atl_code start_tls(const struct config_ldap *ldap, struct atl_error *err)
+{
+    const int result = ldap_start_tls_s(ldap->handle, NULL, NULL);
+    /* Without a certificate, OpenLDAP gives the first answer and Active Directory the second. */
+    if (result == LDAP_PROTOCOL_ERROR || result == LDAP_UNAVAILABLE)
+        return atl_fail(err, result == LDAP_UNAVAILABLE ? ATL_E_UNAVAILABLE : ATL_E_INVALID, "mode",
+                        "the directory server %s does not offer StartTLS; give it a certificate, or set mode "
+                        "to ldaps, or to ldap to send passwords in clear text",
+                        ldap->host);
+    return result == LDAP_SUCCESS ? ATL_OK : config_ldap_fail(ldap, result, "mode", err);
+}
+
 /* The first operation opens the connection. */
 static enum atl_code open_session(struct config_ldap *ldap, struct atl_error *err)
 {
@@ -183,9 +195,7 @@ static enum atl_code open_session(struct config_ldap *ldap, struct atl_error *er
     if (strcmp(mode, "ldap") != 0 && !set_tls(ldap->handle, server))
         return atl_fail(err, ATL_E_INVALID, server->cert != NULL ? "cert" : "capath",
                         "config-store cannot read the certificates in capath, cert or certkey");
-    int result =
-        strcmp(mode, "ldap+starttls") == 0 ? ldap_start_tls_s(ldap->handle, NULL, NULL) : LDAP_SUCCESS;
-    return result == LDAP_SUCCESS ? ATL_OK : config_ldap_fail(ldap, result, "mode", err);
+    return strcmp(mode, "ldap+starttls") == 0 ? start_tls(ldap, err) : ATL_OK;
 }
 
 enum atl_code config_ldap_run(const struct config_auth_job *job,

@@ -5,6 +5,7 @@
 
 #include "atoll/access/v1/factors.msg.h"
 #include "core/identity/factors.h"
+#include "core/migrations/old_realms.h"
 #include "core/pve/planner.h"
 #include "pure/lines.h"
 #include "pure/storage_map.h"
@@ -546,6 +547,12 @@ static const char *adapt_realm(struct importer_import *import, struct config_ent
     if (config_entry_get(entry, "capath") != NULL || config_entry_get(entry, "cert") != NULL)
         importer_note(import, IMPORTER_WARNING, entry->number,
                       "realm '%s' names certificate files; they must exist on each node", entry->id);
+
+    const char *kept = config_realm_keep_old_defaults(entry);
+    if (kept != NULL)
+        importer_note(import, IMPORTER_CHANGE, entry->number,
+                      "realm '%s' gets %s, because Atoll's safer defaults could stop its logins", entry->id,
+                      kept);
     return NULL;
 }
 

@@ -44,6 +44,9 @@ function applies(name: string, type: string): boolean {
     );
 }
 
+/** An absent setting means the safe side. */
+const isTurnedOff = (value: string | undefined): boolean => Boolean(value) && !isOn(value);
+
 function testable(values: Values): Values {
     return Object.fromEntries(Object.entries(values).filter(([name]) => name in schemaOf(TEST).fields));
 }
@@ -78,7 +81,7 @@ function realmForm(method: string, row?: Row): Partial<FormSpec> {
         suggestions: { realm: [], 'username-claim': ['username', 'email', 'subject'] },
         notes: (values, set) => {
             const isDirectory = hasDirectory({ type: typeOf(values) });
-            const isPlain = (values.mode || (isOn(values.secure) ? 'ldaps' : 'ldap')) === 'ldap';
+            const isPlain = values.mode ? values.mode === 'ldap' : isTurnedOff(values.secure);
             return [
                 isDirectory &&
                     isPlain && {
@@ -87,7 +90,7 @@ function realmForm(method: string, row?: Row): Partial<FormSpec> {
                     },
                 isDirectory &&
                     !isPlain &&
-                    !isOn(values.verify) && {
+                    isTurnedOff(values.verify) && {
                         text: t('unverifiedNote'),
                         cure: { label: t('verify'), run: () => set('verify', '1') },
                     },
