@@ -160,7 +160,7 @@ class Warnings(unittest.TestCase):
         path = "/access/domains/corp"
         self.rest.post("/access/domains", realm="corp", type="ldap", server1="127.0.0.1", base_dn="dc=a", user_attr="uid")
         self.addCleanup(self.rest.delete, path)
-        for name, value in (("mode", "ldap"), ("verify", "0")):
+        for name, value in (("mode", "ldap"), ("verify", "0"), ("disable-vanished", "0")):
             self.rest.put(path, **{name: value})
             self.assertEqual(self.check(), ["realm"])
             self.rest.put(path, delete=name)

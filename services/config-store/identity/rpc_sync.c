@@ -4,6 +4,7 @@
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/factors.h"
 #include "core/identity/sync.h"
+#include "core/migrations/migrations.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
 #include "identity/rpc_realms.h"
@@ -143,16 +144,18 @@ static bool apply_listing(struct config_edit *edit, const void *input)
 {
     const Atoll__Access__V1__ApplySyncRequest *params = input;
     const struct atl_objects realms = config_current_realms(edit->config, edit->acl->arena);
-    const struct config_sync sync = {.realms = &realms,
-                                     .realm = config_realms_find(&realms, params->realm),
-                                     .options = params->options,
-                                     .listing = params->listing,
-                                     .stamp = config_new_stamp()};
+    struct config_sync sync = {.realms = &realms,
+                               .realm = config_realms_find(&realms, params->realm),
+                               .options = params->options,
+                               .listing = params->listing,
+                               .stamp = config_new_stamp()};
     if (sync.realm == NULL || !config_realm_is_directory(sync.realm)) {
         config_refuse(edit->request, ATL_E_ABSENT, "realm", "the realm '%s' was removed meanwhile",
                       params->realm);
         return false;
     }
+    const uint32_t format = config_format_of(config_store_ahead(edit->config->store));
+    sync.realm = config_realm_with_defaults(sync.realm, format, edit->acl->arena);
     const Atoll__Access__V1__SyncReport *report = config_sync_apply(&sync, edit->acl);
     if (params->dry_run || report->added + report->updated + report->removed + report->revoked == 0) {
         atl_request_reply(edit->request, &report->base);

@@ -143,6 +143,49 @@ static void a_new_realm_protects_passwords_and_an_old_one_keeps_working(void **s
     assert_ptr_equal(migrate_text(others), others);
 }
 
+/* Synchronises the realm "corp" with a directory that no longer has ann. */
+static bool keeps_departed_user(const char *text, uint32_t format, bool is_partial)
+{
+    static const char users[] = "user:ann@corp:1:0:\nuser:bob@corp:1:0:\nuser:ann@pve:1:0:\n";
+    struct atl_acl *acl = atl_acl_parse(users, sizeof users - 1, &arena, NULL);
+    Atoll__Access__V1__Listing listing = pb_access_listing();
+    Atoll__Access__V1__ListedUser *bob = pb_access_listed_user_new(&arena);
+    Atoll__Access__V1__SyncOptions options = pb_access_sync_options();
+    pb_access_listed_user_set_name(bob, "bob");
+    pb_access_listing_add_user(&listing, &arena, NULL, bob);
+    pb_access_listing_set_referred(&listing, is_partial);
+    pb_access_sync_options_set_scope(&options, "users");
+    pb_access_sync_options_set_remove_vanished(&options, "none");
+    read_text(text);
+    const struct config_sync sync = {
+        .realms = &realms,
+        .realm = config_realm_with_defaults(config_realms_find(&realms, "corp"), format, &arena),
+        .options = &options,
+        .listing = &listing,
+        .stamp = 7};
+
+    const uint32_t updated = config_sync_apply(&sync, acl)->updated;
+    assert_true(atl_acl_user(acl, "bob@corp")->enabled && atl_acl_user(acl, "ann@pve")->enabled);
+    const struct atl_user *ann = atl_acl_user(acl, "ann@corp");
+    assert_int_equal(updated, ann->enabled ? 0 : 1);
+    return ann->enabled;
+}
+
+static void a_user_who_has_left_the_directory_is_disabled(void **state)
+{
+    (void)state;
+    const char *plain = "ldap: corp\n\tbase_dn dc=a\n";
+    const char *filtered = "ldap: corp\n\tfilter (ou=a)\n";
+    assert_false(keeps_departed_user(plain, ATL_STORED_FORMAT, false));
+    assert_false(keeps_departed_user(filtered, ATL_STORED_FORMAT, false));
+    assert_true(keeps_departed_user(plain, ATL_STORED_FORMAT, true));
+    assert_true(keeps_departed_user(plain, ATL_STORED_FORMAT_UNNUMBERED, false));
+
+    assert_false(keeps_departed_user(migrate_text(plain), ATL_STORED_FORMAT, false));
+    assert_true(keeps_departed_user(migrate_text(filtered), ATL_STORED_FORMAT, false));
+    assert_true(keeps_departed_user(migrate_text("ad: corp\n\tbase_dn dc=a\n"), ATL_STORED_FORMAT, false));
+}
+
 static void a_realm_does_not_touch_the_groups_of_one_with_a_longer_name(void **state)
 {
     (void)state;
@@ -219,6 +262,7 @@ int main(void)
         cmocka_unit_test_teardown(a_second_factor_is_never_overlooked, forget),
         cmocka_unit_test_teardown(a_faulty_line_does_not_turn_tls_off, forget),
         cmocka_unit_test_teardown(a_new_realm_protects_passwords_and_an_old_one_keeps_working, forget),
+        cmocka_unit_test_teardown(a_user_who_has_left_the_directory_is_disabled, forget),
         cmocka_unit_test_teardown(a_realm_does_not_touch_the_groups_of_one_with_a_longer_name, forget),
         cmocka_unit_test(a_directory_closes_an_account_in_three_ways),
         cmocka_unit_test_teardown(a_name_of_the_directory_becomes_an_id, forget),

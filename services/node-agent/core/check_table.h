@@ -251,6 +251,14 @@ static const struct node_check node_plan_unfenced = {
     .remedy = "Keep that site off the guests' networks until this cluster has reached it.",
 };
 
+static const struct node_check node_realm_keeps_departed = {
+    .code = "realm-keeps-departed",
+    .kind = "realm",
+    .text = "In these realms, users who have left the directory keep their tokens: {1}.",
+    .remedy = "Make the realm's filter select all users who should log in. Then run 'atoll access realm set "
+              "REALM --delete disable-vanished', and preview a synchronisation.",
+};
+
 static const struct node_check node_realm_unprotected = {
     .code = "realm-unprotected",
     .kind = "realm",

@@ -32,6 +32,7 @@ enum atl_code node_check_realms(struct atl_oneshot *call, struct node_checks *ch
 {
     struct node_sections sections = {0};
     struct atl_list unprotected = {0};
+    struct atl_list keeping = {0};
     ATL_TRY(node_read_sections(call, "domains.cfg", &sections, err));
     for (size_t i = 0; i < sections.count; i++) {
         const Atoll__Access__V1__Realm *realm = (const void *)sections.items[i].message;
@@ -40,8 +41,11 @@ enum atl_code node_check_realms(struct atl_oneshot *call, struct node_checks *ch
             continue;
         if (exposes_passwords(server))
             atl_list_add(&unprotected, realm->realm, call->arena);
+        if (server->has_disable_vanished && !server->disable_vanished)
+            atl_list_add(&keeping, realm->realm, call->arena);
     }
 
     report_realms(&checks->cluster, &node_realm_unprotected, &unprotected);
+    report_realms(&checks->cluster, &node_realm_keeps_departed, &keeping);
     return ATL_OK;
 }

@@ -15,7 +15,7 @@
 #define DIRECTORY_SETTINGS                                                                                   \
     "server1 server2 port mode secure verify capath cert certkey sslversion base_dn user_attr bind_dn "      \
     "case-sensitive filter user_classes sync_attributes group_dn group_filter group_classes "                \
-    "group_name_attr nested-groups sync-defaults-options"
+    "group_name_attr nested-groups disable-vanished sync-defaults-options"
 
 static const struct realm_type {
     const char *name;
@@ -82,6 +82,8 @@ Atoll__Access__V1__Realm *config_realm_with_defaults(const Atoll__Access__V1__Re
         pb_access_server_settings_set_mode(server, is_safe ? "ldap+starttls" : "ldap");
     if (!server->has_verify)
         pb_access_server_settings_set_verify(server, is_safe);
+    if (!server->has_disable_vanished)
+        pb_access_server_settings_set_disable_vanished(server, is_safe);
     return copy;
 }
 

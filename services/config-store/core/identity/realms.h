@@ -37,8 +37,8 @@ bool config_realm_is_openid(const Atoll__Access__V1__Realm *realm);
 bool config_realm_ignores_case(const Atoll__Access__V1__Realm *realm);
 
 /*
- * Returns a copy of a directory's realm in which `mode` and `verify` are set. Their defaults depend on the
- * format of the tree. The copy borrows the realm's texts.
+ * Returns a copy of a directory's realm in which `mode`, `verify` and `disable-vanished` are set. Their
+ * defaults depend on the format of the tree. The copy borrows the realm's texts.
  */
 Atoll__Access__V1__Realm *config_realm_with_defaults(const Atoll__Access__V1__Realm *realm, uint32_t format,
                                                      struct atl_arena *arena);

@@ -353,6 +353,21 @@ static void handle_vanished(struct run *run, const struct atl_list *ids, bool ar
         remove_users(run, ids);
 }
 
+/* Stops the tokens and sessions of the users that stay in user.cfg. A partial listing proves no departure. */
+static void disable_vanished_users(struct run *run, const struct atl_list *ids)
+{
+    const Atoll__Access__V1__ServerSettings *server = run->sync->realm->settings->server;
+    if (run->report->incomplete != NULL || (server->has_disable_vanished && !server->disable_vanished))
+        return;
+    for (size_t i = 0; i < ids->count; i++) {
+        struct atl_user *user = atl_acl_user(run->acl, ids->items[i]);
+        if (user == NULL || !user->enabled)
+            continue;
+        user->enabled = false;
+        report_change(run, &run->report->updated, "disable", "user", user->id);
+    }
+}
+
 static void sync_users(struct run *run)
 {
     struct atl_list listed = {0};
@@ -368,6 +383,7 @@ static void sync_users(struct run *run)
             atl_list_append(&vanished, id, run->arena);
     }
     handle_vanished(run, &vanished, false);
+    disable_vanished_users(run, &vanished);
 }
 
 /* Replaces the members of this realm; those of other realms stay. Returns whether the group has changed. */

@@ -32,6 +32,17 @@ static void keep_realm_setting(struct config_entry *entry, const char *key, cons
     atl_list_add(added, atl_arena_format(entry->doc->arena, "%s=%s", key, value), entry->doc->arena);
 }
 
+/*
+ * Returns whether a user can log in although a synchronisation does not list that user. A login ignores the
+ * filters, and in Active Directory also the base.
+ */
+static bool admits_unlisted_users(const Atoll__Access__V1__Realm *realm)
+{
+    const Atoll__Access__V1__ServerSettings *server = realm->settings->server;
+    return server->filter != NULL || server->user_classes != NULL ||
+           (strcmp(realm->type, "ad") == 0 && server->base_dn != NULL);
+}
+
 const char *config_realm_keep_old_defaults(struct config_entry *entry)
 {
     struct atl_arena *arena = entry->doc->arena;
@@ -48,6 +59,8 @@ const char *config_realm_keep_old_defaults(struct config_entry *entry)
         keep_realm_setting(entry, "mode", before->mode, &added);
     if (strcmp(before->mode, "ldap") != 0 && before->verify != after->verify)
         keep_realm_setting(entry, "verify", "0", &added);
+    if (before->disable_vanished != after->disable_vanished && admits_unlisted_users(realm))
+        keep_realm_setting(entry, "disable-vanished", "0", &added);
     return added.count > 0 ? atl_list_to_text(&added, arena) : NULL;
 }
 
