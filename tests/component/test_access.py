@@ -344,6 +344,17 @@ class Access(unittest.TestCase):
         self.assertEqual(self.client().get("/access/domains")[1]["tfa"], "yubico")
         self.assertEqual(set(self.rest.get("/access/domains/pve")), {"type", "comment", "tfa", "digest"})
 
+    def test_a_ticket_does_not_come_back_with_its_user(self) -> None:
+        path = "/access/users/back@pve"
+        self.rest.post("/access/users", userid="back@pve", password=PASSWORD)
+        for name, closed, opened in (("enable", 0, 1), ("expire", 1, 0)):
+            old = self.login("back@pve", PASSWORD)
+            self.rest.put(path, **{name: opened})
+            old.get("/version")
+            self.rest.put(path, **{name: closed})
+            self.rest.put(path, **{name: opened})
+            self.refused(401, old.get, "/version")
+
     def test_names(self) -> None:
         for vmid, user in enumerate(("o'brien@pve", "DOMAIN\\user@pve", "cn=a@pve"), 200):
             rest = self.user(user, PVEVMAdmin="/vms")

@@ -5,6 +5,7 @@
 
 #include "atoll/access/v1/access.msg.h"
 #include "core/identity/names.h"
+#include "core/identity/rights.h"
 #include "identity/factor_files.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
@@ -367,10 +368,15 @@ static bool update_user(struct config_edit *edit, const void *input)
     }
     if (!config_edit_may_manage(edit, params->userid))
         return false;
+    const int64_t now = atl_clock_wall_seconds();
+    const bool was_locked_out = config_rights_locked_out(edit->acl, params->userid, now);
     if (params->has_enable)
         entry->enabled = params->enable;
     if (params->has_expire)
         entry->expire = params->expire;
+    /* A new stamp ends the tickets for good. An expiry writes none, so the return needs one too. */
+    if (was_locked_out != config_rights_locked_out(edit->acl, params->userid, now))
+        entry->stamp = config_new_stamp();
     set_text(edit->acl, &entry->firstname, params->firstname);
     set_text(edit->acl, &entry->lastname, params->lastname);
     set_text(edit->acl, &entry->email, params->email);
