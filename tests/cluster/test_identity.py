@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import support_path  # noqa: F401
-from support.identity import PASSWORD, totp_code
+from support.identity import PASSWORD, previous_totp_code, totp_code
 from support.rest import ApiError, Rest, TaskError
 from support.skips import require_root
 from support.testbed import Testbed
@@ -44,7 +44,7 @@ class Identity(unittest.TestCase):
         admin = self.testbed.rest(1)
         admin.token = None
         admin.login(USER, PASSWORD)
-        admin.post(f"/access/tfa/{USER}", type="totp", totp=uri, value=totp_code(uri), password=PASSWORD)
+        admin.post(f"/access/tfa/{USER}", type="totp", totp=uri, value=previous_totp_code(uri), password=PASSWORD)
         for node in (1, 2, 3):
             challenge = wait_for_api("the factor", LIMIT_S, lambda: (reply := self.log_in(node, password=PASSWORD) or {})
                                      and reply["NeedTFA"] and reply["ticket"])

@@ -13,7 +13,7 @@ from urllib.parse import parse_qsl, unquote, urlparse
 import support_path  # noqa: F401
 from support.backup_store import StoreClient
 from support.identity import (CLIENT_KEY, GROUPS, PASSWORD, PEOPLE, READER_PASSWORD, SUFFIX, Directory, Provider, entry, group,
-                              peer_address, person, person_dn, totp_code)
+                              peer_address, person, person_dn, previous_totp_code, totp_code)
 from support.namespaces import isolate
 from support.node import NodeEnv
 from support.paths import binary
@@ -66,7 +66,7 @@ class Factors(Case):
         env.rest.post("/access/users", userid=user, password=PASSWORD)
         rest = login(user)
         uri = rest.post(f"/access/tfa/{user}", type="totp")["challenge"]
-        rest.post(f"/access/tfa/{user}", type="totp", totp=uri, value=totp_code(uri), password=PASSWORD)
+        rest.post(f"/access/tfa/{user}", type="totp", totp=uri, value=previous_totp_code(uri), password=PASSWORD)
         return rest, uri
 
     def challenge(self, user: str) -> str:
@@ -107,6 +107,16 @@ class Factors(Case):
         env.rest.put(f"/access/users/{user}", keys="")
         self.challenge(user)
         self.assertNotIn(dict(parse_qsl(urlparse(uri).query))["secret"], json.dumps(env.rest.get("/access/tfa")))
+
+    def test_the_code_that_added_an_app_does_not_log_in(self) -> None:
+        user = "once@pve"
+        env.rest.post("/access/users", userid=user, password=PASSWORD)
+        rest = login(user)
+        uri = rest.post(f"/access/tfa/{user}", type="totp")["challenge"]
+        code = totp_code(uri)
+        rest.post(f"/access/tfa/{user}", type="totp", totp=uri, value=code, password=PASSWORD)
+        self.refused(401, self.answer, user, f"totp:{code}")
+        self.answer(user, f"totp:{totp_code(uri, 1)}")
 
     def test_the_backup_server_takes_only_a_token(self) -> None:
         env.rest.wait(env.rest.post(env.path("backup-stores"), store="kept", path=env.node.state_dir + "/kept"))

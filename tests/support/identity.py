@@ -79,6 +79,12 @@ def totp_code(uri: str, steps_ahead: int = 0) -> str:
     return f"{(int.from_bytes(mac[mac[-1] & 15:][:4], 'big') & 0x7fffffff) % 1000000:06}"
 
 
+def previous_totp_code(uri: str) -> str:
+    """Returns the oldest valid code, so that two later ones remain for logins. It is valid for five more seconds."""
+    wait_for("the next period", 30, lambda: time.time() % 30 < 25)
+    return totp_code(uri, -1)
+
+
 def peer_address(env: NodeEnv) -> str:
     return f"{env.node.network}.{env.node.host_number + 1}"
 

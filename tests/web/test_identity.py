@@ -68,7 +68,7 @@ class Identity(BrowserCase):
         page.fill("[name=code]", totp_code(uri, 9) + Keys.ENTER)
         page.find(".alert", "wrong")
         page.inspect("login-code")
-        page.fill("[name=code]", totp_code(uri) + Keys.ENTER)
+        page.fill("[name=code]", totp_code(uri, 1) + Keys.ENTER)
         page.find("#content h1")
         self.give_password("anna@pve")
         page.press("Use a recovery key")

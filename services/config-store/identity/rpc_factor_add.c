@@ -128,6 +128,7 @@ static enum atl_code add_totp(struct add_op *op, struct atl_error *err)
         return atl_fail(err, ATL_E_INVALID, "totp", "is required with a code");
     ATL_TRY(config_totp_check(op->input->totp, op->input->value, atl_clock_wall_seconds(), &step, err));
     op->factor->totp = op->input->totp;
+    pb_access_stored_factor_set_counter(op->factor, step); /* this code is used up */
     config_edit_run(op->config, op->request, store_factor, op);
     return ATL_OK;
 }
