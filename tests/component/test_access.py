@@ -355,6 +355,28 @@ class Access(unittest.TestCase):
             self.rest.put(path, **{name: opened})
             self.refused(401, old.get, "/version")
 
+    def test_the_last_administrator_cannot_be_locked_out(self) -> None:
+        own = f"/access/users/{ADMIN}"
+        rest = self.login(ADMIN, self.env.password)
+        rule = {"path": "/", "roles": "Administrator"}
+        for row in rest.get("/access/acl"):  # other cases leave their administrators behind
+            if row["roleid"] == "Administrator" and row["type"] != "token" and row["ugid"] != ADMIN and row["path"] == "/":
+                rest.put("/access/acl", **rule, **{row["type"] + "s": row["ugid"]}, delete=1)
+        for call in (partial(rest.put, own, enable=0), partial(rest.put, own, expire=1), partial(rest.delete, own),
+                     partial(rest.put, "/access/acl", **rule, users=ADMIN, delete=1),
+                     partial(rest.put, "/access/acl", path="/", users=ADMIN, roles="NoAccess")):
+            self.assertIn("last administrator", self.refused(500, call))
+        self.assertIn("would expire", self.refused(500, rest.put, own, expire=4_000_000_000))
+
+        rest.post("/access/groups", groupid="last")
+        rest.put(own, groups="last", append=1)
+        rest.put("/access/acl", **rule, groups="last")
+        rest.put("/access/acl", **rule, users=ADMIN, delete=1)
+        self.assertIn("last administrator", self.refused(500, rest.put, own, groups=""))
+        self.assertIn("last administrator", self.refused(500, rest.delete, "/access/groups/last"))
+        rest.put("/access/acl", **rule, users=ADMIN)
+        rest.delete("/access/groups/last")
+
     def test_names(self) -> None:
         for vmid, user in enumerate(("o'brien@pve", "DOMAIN\\user@pve", "cn=a@pve"), 200):
             rest = self.user(user, PVEVMAdmin="/vms")

@@ -161,6 +161,7 @@ static bool apply_listing(struct config_edit *edit, const void *input)
         atl_request_reply(edit->request, &report->base);
         return false;
     }
+    edit->follows_directory = true;
     config_edit_users(edit);
     if (report->removed > 0)
         remove_secrets(edit, atl_authorizer_acl(edit->config->authorizer));

@@ -1,6 +1,7 @@
 /* Accounts, groups, roles, rules and tokens cannot be used to gain privileges. */
 #include "atl_test.h"
 
+#include "core/identity/administrators.h"
 #include "core/identity/rights.h"
 
 static struct atl_arena arena;
@@ -122,6 +123,37 @@ static void the_owner_of_a_pool_cannot_close_a_storage_of_others(void **state)
         &err);
 }
 
+static void only_a_user_who_can_log_in_counts_as_an_administrator(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *caller, *text;
+        enum config_administrators expected;
+    } cases[] = {
+        {"me@pve", "user:root@pam:1:0:\nacl:1:/:root@pam:Administrator:", CONFIG_ADMINISTRATORS_NONE},
+        {"root@pam", "user:root@pam:1:0:", CONFIG_ADMINISTRATORS_LASTING},
+        {"root@pam", "user:root@pam:0:0:", CONFIG_ADMINISTRATORS_NONE},
+        {"me@pve", "acl:1:/:me@pve:Administrator:", CONFIG_ADMINISTRATORS_LASTING},
+        {"me@pve", "acl:0:/:me@pve:Administrator:", CONFIG_ADMINISTRATORS_NONE},
+        {"me@pve", ADMIN "acl:1:/:you@pve:Administrator:", CONFIG_ADMINISTRATORS_NONE},
+        {"me@pve", "user:ci@pve:1:0:\nacl:1:/:ci@pve:Administrator:", CONFIG_ADMINISTRATORS_NONE},
+        {"me@pve",
+         "user:a@pve:1:0:\ngroup:g:a@pve:\nacl:1:/:@g:Administrator:", CONFIG_ADMINISTRATORS_LASTING},
+        {"me@pve", "user:a@corp:1:200:\nacl:1:/:a@corp:Administrator:", CONFIG_ADMINISTRATORS_EXPIRING},
+        {"me@pve", "user:a@corp:1:50:\nacl:1:/:a@corp:Administrator:", CONFIG_ADMINISTRATORS_NONE},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const struct config_login_facts facts = {
+            .caller = cases[i].caller, .shadow = "a:hash:\nyou:hash:\n", .now = 100};
+        assert_int_equal(config_administrators_of(parse(cases[i].text, ""), &facts), cases[i].expected);
+    }
+    assert_int_equal(
+        config_administrators_check(CONFIG_ADMINISTRATORS_LASTING, CONFIG_ADMINISTRATORS_EXPIRING, &err),
+        ATL_E_STATE);
+    assert_atl_ok(config_administrators_check(CONFIG_ADMINISTRATORS_NONE, CONFIG_ADMINISTRATORS_NONE, &err),
+                  &err);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -130,6 +162,7 @@ int main(void)
         cmocka_unit_test_teardown(a_token_cannot_escape_its_limits, tear_down),
         cmocka_unit_test_teardown(a_storage_gets_rights_from_each_of_its_pools, tear_down),
         cmocka_unit_test_teardown(the_owner_of_a_pool_cannot_close_a_storage_of_others, tear_down),
+        cmocka_unit_test_teardown(only_a_user_who_can_log_in_counts_as_an_administrator, tear_down),
         cmocka_unit_test_teardown(root_expires_like_other_users, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

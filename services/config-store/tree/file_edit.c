@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/identity/administrators.h"
 #include "core/identity/rights.h"
 #include "core/identity/secrets.h"
 #include "core/tree/foreseen.h"
@@ -216,6 +217,36 @@ static struct config_removal removal_of(const struct config_edit *edit)
     return removal;
 }
 
+static bool writes_users(const struct config_edit *edit)
+{
+    for (size_t i = 0; i < edit->op_count; i++)
+        if (strcmp(edit->ops[i].path, CONFIG_USERS) == 0)
+            return true;
+    return false;
+}
+
+/* Root on a node needs no account, so no change can lock root out there. */
+static enum atl_code check_administrators(const struct config_edit *edit, struct atl_error *err)
+{
+    const struct atl_principal *caller = atl_request_principal(edit->request);
+    if (caller->user == NULL || edit->follows_directory || !writes_users(edit) ||
+        (strcmp(caller->user, "root@pam") == 0 && caller->token == NULL && caller->session == 0))
+        return ATL_OK;
+    size_t size = 0;
+    const struct config_login_facts facts = {.caller = caller->user,
+                                             .shadow = config_text_ahead(edit->config, CONFIG_SHADOW, &size),
+                                             .now = atl_clock_wall_seconds()};
+    atl_acl_build_index(edit->acl);
+    const enum config_administrators after = config_administrators_of(edit->acl, &facts);
+    if (after == CONFIG_ADMINISTRATORS_LASTING)
+        return ATL_OK;
+
+    struct atl_arena scratch ATL_ARENA_AT_EXIT = {0};
+    const char *text = config_text_ahead(edit->config, CONFIG_USERS, &size);
+    const struct atl_acl *before = atl_acl_parse(text, size, &scratch, NULL);
+    return config_administrators_check(config_administrators_of(before, &facts), after, err);
+}
+
 void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void *user)
 {
     struct config_removal removal = removal_of(edit);
@@ -228,6 +259,8 @@ void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void
                                "MiB; remove some first",
                                ACCOUNTS_MIB_MAX);
     else
+        result.code = check_administrators(edit, &result.error);
+    if (result.code == ATL_OK)
         result.code = config_removal_complete(&removal, &result.error);
     if (result.code != ATL_OK) {
         config_retry_finish(&edit->retry, &result);

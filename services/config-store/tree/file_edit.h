@@ -37,7 +37,8 @@ struct config_edit {
     void *user;
     const ProtobufCMessage *reply; /* of config_edit_reply() */
     struct config_retry retry;
-    bool urgent; /* a new password or secret, which the size limit must not prevent */
+    bool urgent;            /* a new password or secret, which the size limit must not prevent */
+    bool follows_directory; /* a user who has left loses access, even as the last administrator */
 };
 
 /* Calls fn when it is this change's turn. params must live as long as the request. */
@@ -70,7 +71,8 @@ void config_edit_remove_tokens(struct config_edit *edit, const char *user);
 void config_edit_file(struct config_edit *edit, const char *path, struct atl_buf *text);
 /* Adds the removal of a file, if it exists. */
 void config_edit_delete(struct config_edit *edit, const char *path);
-/* Commits. Calls fn once, with the result of the last attempt. */
+/* Commits, unless that locks out the last administrator. Calls fn once, with the result of the last attempt.
+ */
 void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void *user);
 /* Commits, and answers the request with `Nothing` or the error. A preview gets what the edit would remove. */
 void config_edit_finish(struct config_edit *edit);

@@ -1,5 +1,5 @@
 // The access control list: all of it, or the entries of one path.
-import { call } from '../../app/api';
+import { call, session } from '../../app/api';
 import { toText } from '../../core/schema';
 import type { Choice } from '../../forms/choices';
 import type { Row } from '../../forms/data';
@@ -16,6 +16,7 @@ function removal(row: Row) {
     const [path, roles, name] = [row.path, row.roleid, row.ugid].map(toText);
     return {
         title: t('removePermission', { name, role: roles, path }),
+        ...(row.type === 'user' && name === session.value?.username ? { text: access('revokeSelf') } : {}),
         verb: t('remove'),
         lost: [],
         call: () => call('PUT /access/acl', { path, roles, [SUBJECTS[toText(row.type)]]: name, delete: 1 }),

@@ -10,6 +10,7 @@ import { labelOf } from '../../forms/schema';
 import { Section, type RowAction } from '../../forms/section';
 import { Subtabs } from '../../forms/subtabs';
 import { Card, Facts } from '../../ui/parts';
+import { t as accessWords } from '../../texts/access';
 import { t as factorWords } from '../../texts/factors';
 import { t } from '../../texts/sections';
 import { usePathChoices } from './access-paths';
@@ -44,6 +45,7 @@ function Users() {
         note: factorWords('recoveryHint'),
         form: (row) => recoveryForm({ userid: toText(row.userid), confirmation }),
     };
+    const isSelf = (row: Row) => row.userid === session.value?.username;
     const newUser = useNewUserForm();
     const fullName = (row: Row) => `${toText(row.firstname)} ${toText(row.lastname)}`;
     return (
@@ -62,12 +64,16 @@ function Users() {
                 'comment',
             ]}
             add={newUser}
-            edit={() => ({
+            edit={(row) => ({
+                notes: () => [isSelf(row) && { text: accessWords('editSelf'), tone: 'info' }],
                 hide: ['keys'],
                 first: ['firstname', 'lastname', 'email', 'groups', 'comment', 'enable', 'tfa-required'],
             })}
             actions={[password, recovery]}
-            remove={() => ({ previewed: true })}
+            remove={(row) => ({
+                previewed: true,
+                ...(isSelf(row) ? { title: accessWords('deleteSelf', { name: toText(row.userid) }) } : {}),
+            })}
         />
     );
 }
