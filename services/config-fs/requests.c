@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/names.h"
 #include "pure/fnv.h"
 #include "session.h"
 #include "store.h"
@@ -67,7 +68,8 @@ static struct stat describe_entry(fuse_req_t request, const char *path, const st
                                    [FS_LINK] = S_IFLNK | 0755,
                                    [FS_STATUS] = S_IFREG | 0440};
     const struct fs_handle *creator = fs_find_creator(fs_of(request), path);
-    bool is_secret = atl_mount_path_is_secret(path) || (creator != NULL && creator->is_draft);
+    bool is_secret =
+        fs_file_is_secret(path, entry->bytes, entry->size) || (creator != NULL && creator->is_draft);
     const struct timespec changed = {entry->changed_at / ATL_SECOND, entry->changed_at % ATL_SECOND};
     return (struct stat){.st_ino = atl_fnv64_text(ATL_FNV64_INIT, path) >> 1,
                          .st_mode = modes[entry->kind] & (is_secret ? ~077U : ~0U),
@@ -140,8 +142,8 @@ static void on_getattr(fuse_req_t request, fuse_ino_t id, struct fuse_file_info 
     (void)fuse_reply_attr(request, &attributes, ATTRIBUTE_TIMEOUT_S);
 }
 
-/* The path decides the owner and the mode. cp, rsync and Ansible set them on a new file or folder, which
- * counts like the mode of open(). */
+/* The path and the content decide the owner and the mode. cp, rsync and Ansible set them on a new file or
+ * folder, which counts like the mode of open(). */
 static int check_ownership(fuse_req_t request, const char *path, const struct stat *wanted, int fields)
 {
     const struct stat now = describe_path(request, path);
@@ -223,8 +225,9 @@ static void on_open(fuse_req_t request, fuse_ino_t id, struct fuse_file_info *in
 {
     struct fs_inode *inode = inode_of(request, id);
     inode->reader = fs_of(request)->caller;
-    /* The kernel may have checked the mode from before a rename. */
-    bool is_denied = fuse_req_ctx(request)->uid != 0 && atl_mount_path_is_secret(inode->path);
+    /* The kernel may have checked the mode from before a rename or a write. */
+    const struct fs_entry file = fs_find(fs_of(request), inode->path);
+    bool is_denied = fuse_req_ctx(request)->uid != 0 && fs_file_is_secret(inode->path, file.bytes, file.size);
     if (!refuse_on(request, is_denied ? EACCES : open_file(request, inode->path, 0, info)))
         (void)fuse_reply_open(request, info);
 }

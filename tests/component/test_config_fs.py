@@ -84,6 +84,15 @@ class Files(unittest.TestCase):
         with open(f"/proc/{env.pid('config-fs')}/status", encoding="utf-8") as status:
             self.assertRegex(status.read(), r"(?s)Uid:\t[1-9].*CapBnd:\t0+\n")
 
+    def test_only_root_reads_a_guest_with_a_secret(self) -> None:
+        web = "setpriv --reuid www-data --regid www-data --clear-groups "
+        for path, line in (("qemu-server/480.conf", "cipassword: secret"), ("lxc/481.conf", "env: KEY=secret"),
+                           ("lxc/482.conf", "lxc.environment = KEY=secret"), ("lxc/483.conf.old", "# ENV: KEY=secret")):
+            self.addCleanup(shell, f"rm {path}")
+            self.assertIn("cores", shell(f"echo 'cores: 1' >{path}; {web} cat {path}"))
+            self.assertEqual(shell(f"echo '{line}' >>{path}; stat -c %a {path}").strip(), "600")
+            self.assertIn("Permission denied", shell(f"{web} cat {path}", fails=True))
+
     def test_a_write_is_one_transaction(self) -> None:
         for script in ("echo a >one", "{ echo a; /bin/echo b; echo c; } >one", "sh -c 'cat user.cfg >one'", "echo d >>one",
                        "sed -i s/d/e/ one", ": >one", "touch two"):

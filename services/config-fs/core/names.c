@@ -3,11 +3,48 @@
 
 #include <string.h>
 
+#include "pure/lines.h"
+
 bool fs_path_is_draft(const char *path)
 {
     const char *slash = strrchr(path, '/');
     const char *rest = atl_text_after(slash != NULL ? slash + 1 : path, "sed");
     return rest != NULL && strlen(rest) == 6 && strpbrk(rest, ".-_") == NULL;
+}
+
+static bool is_secret_setting(const char *key)
+{
+    return atl_text_resembles(key, "cipassword") || strcmp(key, "env") == 0 || strcmp(key, "args") == 0 ||
+           atl_text_after(key, "lxc.environment") != NULL;
+}
+
+/* Snapshots, pending changes and lines that are commented out count too, and so does an editor's binary copy.
+ */
+static bool may_hold_secret(const char *bytes, size_t size)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_lines lines;
+    if (atl_lines_init(&lines, bytes, size, &arena, NULL) != ATL_OK)
+        return true;
+    for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
+        char *key = NULL;
+        char *value = NULL;
+        (void)atl_text_pair(atl_text_trim(line + strspn(line, "# \t")), &key, &value);
+        if (is_secret_setting(atl_text_lower(key)))
+            return true;
+    }
+    return false;
+}
+
+bool fs_file_is_secret(const char *path, const char *bytes, size_t size)
+{
+    /* The records of the bin and of deleted guests hold settings in forms of their own. */
+    if (atl_mount_path_is_secret(path) || atl_text_after(path, "bin/") != NULL ||
+        atl_text_after(path, "retired/") != NULL)
+        return true;
+    const bool is_of_guest = atl_text_after(path, "nodes/") != NULL &&
+                             (strstr(path, "/qemu-server/") != NULL || strstr(path, "/lxc/") != NULL);
+    return is_of_guest && bytes != NULL && size > 0 && may_hold_secret(bytes, size);
 }
 
 size_t fs_path_bytes_max(const char *path)

@@ -6,6 +6,11 @@
 
 /* Returns whether the name is that of the temporary file of `sed -i`. */
 bool fs_path_is_draft(const char *path);
+/*
+ * Returns whether only root may read a file: by its path, or because it holds a guest's settings with a
+ * secret. `bytes` may be NULL.
+ */
+bool fs_file_is_secret(const char *path, const char *bytes, size_t size);
 /* Returns the size limit of config-store, so that write() can fail instead of close(). */
 size_t fs_path_bytes_max(const char *path);
 
