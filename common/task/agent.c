@@ -67,6 +67,7 @@ struct atl_tasks {
     const char *const *urgent_types;
     bool (*is_session)(const char *type);
     bool shares_lanes;
+    const char *const *delegating_types;
     const struct atl_message *const *secret_specs;
     struct atl_history *history;
     struct atl_standby *standby; /* may be NULL */
@@ -384,11 +385,40 @@ static struct task *find_next(const struct atl_tasks *tasks, const struct lane *
     return NULL;
 }
 
+bool atl_tasks_is_delegating(const struct atl_tasks *tasks, const char *type)
+{
+    return has_type(tasks->delegating_types, type);
+}
+
+static bool may_be_step_of(const struct task *task, const struct task *parent)
+{
+    const uint32_t guest = atl_upid_guest(&parent->parts);
+    return task->state == ATL_TASK_QUEUED && task->lane == parent->lane &&
+           strcmp(task->parts.user, parent->parts.user) == 0 &&
+           !atl_tasks_is_delegating(task->tasks, task->parts.type) &&
+           (guest == 0 || guest == atl_upid_guest(&task->parts));
+}
+
+/* Returns a queued task for which a running one of its lane waits. Its parents may hold its user's whole
+ * share. */
+static struct task *find_awaited(const struct atl_tasks *tasks, const struct lane *lane)
+{
+    for (const struct task *parent = tasks->first; parent != NULL; parent = parent->next) {
+        if (parent->state != ATL_TASK_RUNNING || parent->lane != lane ||
+            !atl_tasks_is_delegating(tasks, parent->parts.type))
+            continue;
+        for (struct task *task = tasks->first; task != NULL; task = task->next)
+            if (may_be_step_of(task, parent))
+                return task;
+    }
+    return NULL;
+}
+
 static void start_queued(struct atl_tasks *tasks)
 {
     for (struct lane *lane = tasks->lanes; lane < tasks->lanes + tasks->lane_count; lane++) {
         while (!tasks->closing && lane->queued > 0 && lane->running < lane->running_max) {
-            struct task *task = find_next(tasks, lane);
+            struct task *task = find_next(tasks, lane) ?: find_awaited(tasks, lane);
             if (task == NULL)
                 break;
             lane->queued--;
@@ -688,6 +718,7 @@ static enum atl_code open_spool(const struct atl_tasks_options *options, const c
     tasks->dir = unlisted_dir != NULL ? atl_strdup(unlisted_dir)
                                       : atl_format("%s/tasks/%s", options->state_dir, options->service);
     tasks->shares_lanes = options->shares_lanes;
+    tasks->delegating_types = options->delegating_types;
     tasks->secret_specs = options->secret_specs;
     add_lanes(tasks, options);
     tasks->workers = options->workers;

@@ -16,6 +16,18 @@ const char *atl_task_owner(struct atl_request *request)
     return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
 }
 
+/* A task calls in the name of its agent, so only the id of the calling task names the user. */
+static const char *choose_task_user(const struct atl_tasks *tasks, struct atl_request *request)
+{
+    const struct atl_principal *principal = atl_request_principal(request);
+    struct atl_upid parent;
+    if (principal->user == NULL && principal->task != NULL &&
+        atl_upid_from_text(principal->task, &parent, NULL) == ATL_OK &&
+        atl_tasks_is_delegating(tasks, parent.type))
+        return atl_arena_strdup(atl_request_arena(request), parent.user);
+    return atl_task_owner(request);
+}
+
 enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *request,
                                  struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
                                  struct atl_error *err)
@@ -25,7 +37,7 @@ enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *re
                         "a request with these parameters has no preview");
     start.request_id = atl_request_id(request);
     if (start.user == NULL)
-        start.user = atl_task_owner(request);
+        start.user = choose_task_user(tasks, request);
     return atl_task_start(tasks, &start, ret_upid, err);
 }
 

@@ -94,6 +94,9 @@ struct atl_tasks_options {
     /* A user other than root@pam gets a slot only while it holds fewer than are free, so that it leaves room
      * for others. queue_max then counts for each user. */
     bool shares_lanes;
+    /* Types of tasks that start further tasks for their user, which then carry that user's name; static,
+     * NULL-terminated, or NULL. */
+    const char *const *delegating_types;
     /* Types of specifications whose secrets are erased when the task ends; static, NULL-terminated, or NULL.
      */
     const struct atl_message *const *secret_specs;
@@ -116,6 +119,8 @@ struct atl_task_start {
 ATL_MUST_CHECK enum atl_code atl_tasks_open(const struct atl_tasks_options *options,
                                             struct atl_tasks **ret_tasks, struct atl_error *err);
 void atl_tasks_close(struct atl_tasks **tasks); /* workers keep running */
+/* True if the type is one of `delegating_types`. */
+bool atl_tasks_is_delegating(const struct atl_tasks *tasks, const char *type);
 
 /* Starts a task or queues it. ret_upid is terminated.
  * Errors: ATL_E_UNAVAILABLE the queue is full; ATL_E_INVALID a part does not fit a UPID; ATL_E_IO. */

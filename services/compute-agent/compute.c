@@ -84,6 +84,11 @@ static const char *const parent_tasks[] = {
 static const struct atl_task_lane lanes[] = {{quick_tasks, 16},  {start_tasks, 16}, {shutdown_tasks, 64},
                                              {parent_tasks, 32}, {check_tasks, 8},  {bin_task_types, 16}};
 
+/* The task that these start for each guest, or for the snapshot before a rollback, belongs to their user. */
+static const char *const delegating_tasks[] = {
+    "startall",     "stopall",      "suspendall", "migrateall", "bulk-start", "bulk-shutdown",
+    "bulk-suspend", "bulk-migrate", "qmrollback", "vzrollback", NULL};
+
 static const struct atl_message *const secret_specs[] = {
     &atl_msg_qemu_v1_Work,  &atl_msg_lxc_v1_TaskSpec, &atl_msg_bus_v1_OneshotCall,
     &atl_msg_start_v1_Work, &atl_msg_bin_v1_Work,     NULL};
@@ -232,6 +237,7 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
                                             .urgent_types = urgent_tasks,
                                             .is_session = compute_task_is_console,
                                             .shares_lanes = true,
+                                            .delegating_types = delegating_tasks,
                                             .secret_specs = secret_specs,
                                             .has_standby = compute_driver_find(compute->options.driver) ==
                                                            &compute_libvirt_driver,

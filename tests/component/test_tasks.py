@@ -191,6 +191,17 @@ class Tasks(unittest.TestCase):
         self.assertEqual(self.rest.get(path("lxc/110/status/current"))["status"], "stopped")
         self.assertIn("guest 992 is skipped", self.warnings("POST", path("stopall"), vms=992))
 
+    def test_the_steps_of_a_bulk_action_and_a_rollback_carry_the_name_of_their_user(self) -> None:
+        path = self.env.path
+        self.rest.wait(self.rest.post(path("qemu"), vmid=115, memory=32))
+        self.rest.wait(self.rest.post(path("qemu/115/snapshot"), snapname="first"))
+        self.addCleanup(lambda: self.rest.wait(self.rest.post(path("qemu/115/status/stop"))))
+        cora = self.user("cora@pve", "/vms/115", "PVEVMAdmin")
+        cora.wait(cora.post(path("qemu/115/snapshot/first/rollback"), **{"keep-current": 1}))
+        cora.wait(cora.post(path("startall"), vms=115, force=1))
+        self.assertEqual({row["type"] for row in cora.get(path("tasks"), source="all")},
+                         {"qmrollback", "qmsnapshot", "startall", "qmstart"})
+
     def test_volumes_of_other_guests_are_safe(self) -> None:
         config = self.env.path("lxc/120/config")
         foreign = self.new_volume(121, "vm-121-disk-7.raw")
