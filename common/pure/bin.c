@@ -6,6 +6,7 @@
 #include "pure/codec.h"
 #include "pure/map.h"
 #include "pure/text.h"
+#include "pure/upid.h"
 #include "pure/volid.h"
 
 enum { FILE_BYTES_MAX = 512 << 10 }; /* half of what a file of the tree can hold */
@@ -217,6 +218,53 @@ struct atl_list atl_bin_owners(const struct atl_acl *acl, const Atoll__Bin__V1__
     return owners;
 }
 
+/* Reads a belonging as a rule. Returns false unless it is a rule for the subject's user or one of its groups.
+ */
+static bool read_rule_for(const Atoll__Bin__V1__Belonging *belonging, const struct atl_subject *subject,
+                          struct atl_arena *arena, struct atl_rule *ret_rule)
+{
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    if (!atl_text_is(belonging->kind, ATL_BIN_PERMISSION) || belonging->settings == NULL ||
+        atl_form_params(belonging->settings, strlen(belonging->settings), arena, &params, &count, NULL) !=
+            ATL_OK)
+        return false;
+    const struct atl_param *role = ATL_FIND(params, count, name, "roles");
+    const struct atl_param *user = ATL_FIND(params, count, name, "users");
+    const struct atl_param *groups = ATL_FIND(params, count, name, "groups");
+    const struct atl_group *group = groups != NULL ? atl_acl_group(subject->acl, groups->value) : NULL;
+    if (role == NULL)
+        return false;
+
+    if (user != NULL && atl_text_is(user->value, subject->user))
+        *ret_rule = (struct atl_rule){.subject = user->value, .role = role->value, .kind = ATL_SUBJECT_USER};
+    else if (group != NULL && atl_list_has(&group->members, subject->user))
+        *ret_rule =
+            (struct atl_rule){.subject = groups->value, .role = role->value, .kind = ATL_SUBJECT_GROUP};
+    else
+        return false;
+    return true;
+}
+
+bool atl_bin_find_lost_rule(const Atoll__Bin__V1__Record *record, const struct atl_subject *subject,
+                            struct atl_arena *arena, struct atl_rule *ret_rule)
+{
+    struct atl_upid deletion;
+    if (subject->separate || !ATL_TEXTS_HAVE(record->owner, record->n_owner, subject->user) ||
+        record->deletion == NULL || atl_upid_from_text(record->deletion, &deletion, NULL) != ATL_OK ||
+        !atl_upid_owned_by(deletion.user, subject->user))
+        return false;
+    for (size_t i = 0; i < record->n_belonging; i++) {
+        struct atl_rule rule = {0};
+        if (read_rule_for(record->belonging[i], subject, arena, &rule) &&
+            (atl_acl_role_privs(subject->acl, rule.role) & atl_priv_from_text("VM.Allocate")) != 0) {
+            *ret_rule = rule;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_owner(const Atoll__Bin__V1__Record *record, struct atl_subject *subject,
                      struct atl_arena *arena)
 {
@@ -232,7 +280,8 @@ enum atl_bin_access atl_bin_access_of(const Atoll__Bin__V1__Record *record, stru
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     size_t administered = 0;
-    if (is_owner(record, subject, &arena))
+    struct atl_rule lost_rule;
+    if (is_owner(record, subject, &arena) || atl_bin_find_lost_rule(record, subject, &arena, &lost_rule))
         return ATL_BIN_OWNED;
     if (record->n_volume == 0)
         return has_privilege(subject, "/storage", "Datastore.Allocate") ? ATL_BIN_OWNED : ATL_BIN_HIDDEN;

@@ -10,6 +10,8 @@
 #include "pure/revision.h"
 
 #define ATL_BIN_FOLDER "bin/"
+/* The kind of a belonging that is a rule on the guest's path. */
+#define ATL_BIN_PERMISSION "permission"
 /* Kept volumes belong to this id, which no guest can have. Their names begin with the prefix. */
 #define ATL_BIN_PREFIX "bin-1-"
 
@@ -101,6 +103,13 @@ const char *atl_bin_fate_to_cause(enum atl_bin_fate fate);
 /* Lists the users and separate tokens that can delete the guest or the volume now. */
 struct atl_list atl_bin_owners(const struct atl_acl *acl, const Atoll__Bin__V1__Record *record,
                                struct atl_arena *arena);
+
+/*
+ * Finds the rule on the guest's own path that has let the subject delete the guest, and has gone with it.
+ * Returns false if there is none, or if somebody else has deleted the guest. The texts live in the arena.
+ */
+bool atl_bin_find_lost_rule(const Atoll__Bin__V1__Record *record, const struct atl_subject *subject,
+                            struct atl_arena *arena, struct atl_rule *ret_rule);
 
 enum atl_bin_access {
     ATL_BIN_HIDDEN,

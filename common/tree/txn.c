@@ -77,6 +77,14 @@ void atl_txn_put_guest(struct atl_txn *txn, const char *path, const void *bytes,
     pb_store_operation_copy_pool(operation, &txn->arena, pool);
 }
 
+void atl_txn_add_guest_rule(struct atl_txn *txn, const char *subject, const char *role)
+{
+    atl_assert(txn->request.n_operation > 0);
+    Atoll__Store__V1__Operation *operation = txn->request.operation[txn->request.n_operation - 1];
+    pb_store_operation_copy_rule_subject(operation, &txn->arena, subject);
+    pb_store_operation_copy_rule_role(operation, &txn->arena, role);
+}
+
 void atl_txn_put(struct atl_txn *txn, const char *path, const void *bytes, size_t size)
 {
     atl_txn_put_guest(txn, path, bytes, size, NULL);

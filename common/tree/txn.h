@@ -41,6 +41,8 @@ void atl_txn_put(struct atl_txn *txn, const char *path, const void *bytes, size_
  */
 void atl_txn_put_guest(struct atl_txn *txn, const char *path, const void *bytes, size_t size,
                        const char *pool);
+/* Gives the guest of the last atl_txn_put_guest() a rule on its path. subject: a user, or "@" and a group. */
+void atl_txn_add_guest_rule(struct atl_txn *txn, const char *subject, const char *role);
 void atl_txn_delete(struct atl_txn *txn, const char *path);
 void atl_txn_rename(struct atl_txn *txn, const char *path, const char *to);
 

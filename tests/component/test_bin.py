@@ -310,6 +310,17 @@ class Guests(BinCase):
         self.rest.put("/access/acl", path="/pool/ann", roles="PVEVMAdmin", users="ann@pve", delete=1)
         self.assertEqual(self.ids(ann), [])
 
+    def test_the_administrator_of_one_guest_takes_the_own_deletion_back(self) -> None:
+        self.make_vm(100, f"one:{TINY}", net0="virtio,bridge=vmbr0")
+        solo = self.client("solo@pve", ("/vms/100", "PVEVMAdmin"))
+        self.delete("qemu", 100, solo)
+        self.assertEqual(self.ids(solo), [100])
+        self.refused(403, "VM.Allocate", self.restore, 100, solo, newid=101)
+        self.restore(100, solo)
+        self.assertIn("scsi0", solo.get(self.env.path("qemu", 100, "config")))
+        self.delete("qemu", 100)
+        self.assertEqual(self.ids(solo), [])
+
     def test_the_limits_of_a_pool_count_only_what_is_back(self) -> None:
         self.rest.post("/pools", poolid="small", **{"max-memory": 32})
         self.make_vm(100, f"one:{TINY}", pool="small")

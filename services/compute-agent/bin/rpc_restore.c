@@ -29,6 +29,8 @@ struct restoring { /* in the request's arena */
     uint32_t vmid;
     bool is_id_taken;
     const char *pool;
+    const char *rule_subject; /* of the rule that returns with the reservation, or NULL */
+    const char *rule_role;
 };
 
 static void add_remark(const struct restoring *op, char *text)
@@ -159,13 +161,41 @@ void compute_bin_begin_return(Atoll__Bin__V1__Record *record, const char *node, 
     pb_bin_transit_set_is_return(record->transit, true);
 }
 
+/*
+ * Prepares the return of a guest whose deletion has taken the caller's own rule along. The guest returns to
+ * its id, node and pool, so the caller gains nothing new, and needs no rights of a creation. False: not such
+ * a case.
+ */
+static bool plan_own_return(struct restoring *op)
+{
+    const Atoll__Bin__V1__Record *record = op->entry.record;
+    struct atl_subject subject;
+    struct atl_rule rule = {0};
+    if (!is_last_of_id(op) || !atl_text_is(record->node, op->compute->options.node) ||
+        atl_authorizer_subject(op->compute->authorizer, atl_request_principal(op->request), &subject, NULL) !=
+            ATL_OK ||
+        !atl_bin_find_lost_rule(record, &subject, op->arena, &rule))
+        return false;
+
+    op->rule_subject =
+        atl_arena_format(op->arena, "%s%s", rule.kind == ATL_SUBJECT_GROUP ? "@" : "", rule.subject);
+    op->rule_role = rule.role;
+    if (record->pool != NULL && atl_acl_pool(subject.acl, record->pool) != NULL)
+        op->pool = record->pool;
+    else if (record->pool != NULL)
+        add_remark(op, atl_arena_format(op->arena, "the guest does not return into pool '%s', which is gone",
+                                        record->pool));
+    return true;
+}
+
 static void reserve_for_return(struct restoring *op)
 {
     Atoll__Bin__V1__Record *record = op->entry.record;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_error error = {0};
     replace_taken_addresses(op);
-    if (check_place(op, &error) != ATL_OK || check_settings_of(op, &error) != ATL_OK) {
+    if (!plan_own_return(op) &&
+        (check_place(op, &error) != ATL_OK || check_settings_of(op, &error) != ATL_OK)) {
         atl_request_fail(op->request, &error, NULL);
         return;
     }
@@ -182,6 +212,8 @@ static void reserve_for_return(struct restoring *op)
                 ? atl_arena_strndup(op->arena, (const char *)record->firewall.data, record->firewall.len)
                 : NULL,
         .pool = op->pool,
+        .rule_subject = op->rule_subject,
+        .rule_role = op->rule_role,
         .bin_entry = &op->entry,
         .spec = &op->spec->base,
         .reserved = &op->spec->revision,

@@ -146,6 +146,8 @@ static void reserve_id(struct reserve_op *op)
     }
     atl_txn_absent(&txn, op->path);
     atl_txn_put_guest(&txn, op->path, op->text, strlen(op->text), options->pool);
+    if (options->rule_subject != NULL)
+        atl_txn_add_guest_rule(&txn, options->rule_subject, options->rule_role);
     copy_firewall(options, &txn);
     if (options->bin_entry != NULL)
         atl_bin_put(&txn, options->bin_entry);

@@ -15,9 +15,11 @@ struct compute_guest_create_options {
     struct atl_request *request;
     const struct compute_guest_kind *kind;
     uint32_t vmid;
-    uint32_t original;                     /* the guest whose firewall rules a clone gets; 0: none */
-    const char *firewall;                  /* the text of its rules; NULL: none */
-    const char *pool;                      /* NULL: none */
+    uint32_t original;        /* the guest whose firewall rules a clone gets; 0: none */
+    const char *firewall;     /* the text of its rules; NULL: none */
+    const char *pool;         /* NULL: none */
+    const char *rule_subject; /* gets rule_role on the guest; see atl_txn_add_guest_rule(). NULL: none */
+    const char *rule_role;
     const struct atl_bin_entry *bin_entry; /* is written with the reservation; NULL: none */
     const ProtobufCMessage *spec;          /* task specification */
     Atoll__Bus__V1__Revision **reserved;   /* field of spec that receives the revision of the reservation */

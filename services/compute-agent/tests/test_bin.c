@@ -210,6 +210,35 @@ static void an_owner_needs_the_right_then_and_now(void **state)
     assert_int_equal(access_of(record, "/pool/lab:ann@pve:PVEVMUser", &arena), ATL_BIN_HIDDEN);
 }
 
+static void a_rule_that_went_with_the_guest_counts_for_the_own_deletion(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *deleter, *settings;
+        enum atl_bin_access expected;
+    } cases[] = {
+        {"ann@pve", "users=ann%40pve&roles=PVEVMAdmin&propagate=1", ATL_BIN_OWNED},
+        {"ann@pve!ci", "users=ann%40pve&roles=PVEVMAdmin&propagate=1", ATL_BIN_OWNED},
+        {"root@pam", "users=ann%40pve&roles=PVEVMAdmin&propagate=1", ATL_BIN_HIDDEN},
+        {"ann@pve", "users=ann%40pve&roles=PVEVMUser&propagate=1", ATL_BIN_HIDDEN},
+        {"ann@pve", "users=ben%40pve&roles=PVEVMAdmin&propagate=1", ATL_BIN_HIDDEN},
+        {"ann@pve", "groups=gone&roles=PVEVMAdmin&propagate=1", ATL_BIN_HIDDEN},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        struct atl_bin bin = {0};
+        Atoll__Bin__V1__Record *record = add_entry(&bin, 100, NULL, 1, &arena);
+        Atoll__Bin__V1__Belonging *rule = pb_bin_belonging_new(&arena);
+        pb_bin_belonging_set_kind(rule, ATL_BIN_PERMISSION);
+        pb_bin_belonging_set_settings(rule, cases[i].settings);
+        pb_bin_record_add_belonging(record, &arena, NULL, rule);
+        pb_bin_record_add_owner(record, &arena, NULL, atl_arena_strdup(&arena, "ann@pve"));
+        record->deletion = atl_arena_format(
+            &arena, "UPID:n1:00000001:00000002:00000003:qmdestroy:100:%s:", cases[i].deleter);
+        assert_int_equal(access_of(record, "/pool/lab:ann@pve:PVEAuditor", &arena), cases[i].expected);
+    }
+}
+
 static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
 {
     (void)state;
@@ -244,6 +273,7 @@ int main(void)
         cmocka_unit_test(space_that_comes_late_is_not_freed_twice),
         cmocka_unit_test(a_full_storage_takes_only_its_own_volumes),
         cmocka_unit_test(an_owner_needs_the_right_then_and_now),
+        cmocka_unit_test(a_rule_that_went_with_the_guest_counts_for_the_own_deletion),
         cmocka_unit_test(a_guest_does_not_name_a_volume_that_was_not_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -255,6 +255,38 @@ static bool joins_pool(const Atoll__Store__V1__Operation *operation)
     return operation->pool != NULL && operation->pool[0] != '\0';
 }
 
+static enum atl_code add_guest_rule(struct atl_acl *acl, const Atoll__Store__V1__Operation *put,
+                                    struct atl_error *err)
+{
+    const struct config_guest_path created = config_guest_path(put->path);
+    const bool is_group = put->rule_subject[0] == '@';
+    const char *subject = is_group ? put->rule_subject + 1 : put->rule_subject;
+    if (strcmp(put->kind, "put") != 0 || created.type == CONFIG_NO_GUEST)
+        return atl_fail(err, ATL_E_INVALID, "rule_subject", "only a guest's new file can get a rule");
+    const bool has_subject =
+        is_group ? atl_acl_group(acl, subject) != NULL : atl_acl_user(acl, subject) != NULL;
+    if (!has_subject || put->rule_role == NULL || atl_acl_role_privs(acl, put->rule_role) == 0)
+        return atl_fail(err, ATL_E_STATE, "rule_subject",
+                        "the subject or the role of the guest's rule is gone");
+
+    atl_acl_add_rule(acl,
+                     &(const struct atl_rule){.path = atl_arena_format(acl->arena, "/vms/%u", created.vmid),
+                                              .subject = subject,
+                                              .role = put->rule_role,
+                                              .kind = is_group ? ATL_SUBJECT_GROUP : ATL_SUBJECT_USER,
+                                              .propagate = true});
+    return ATL_OK;
+}
+
+/* Adds a new guest to its pool, and gives it its rule. */
+static enum atl_code place_new_guest(struct atl_acl *acl, const Atoll__Store__V1__Operation *put,
+                                     struct atl_arena *arena, struct atl_error *err)
+{
+    if (joins_pool(put))
+        ATL_TRY(join_pool(acl, put, arena, err));
+    return put->rule_subject != NULL ? add_guest_rule(acl, put, err) : ATL_OK;
+}
+
 /*
  * Updates user.cfg in the same transaction. A new guest joins its pool. A deleted guest leaves its pool and
  * loses its rules, so that the next guest with this id does not inherit them. `ops` has space for one more.
@@ -272,14 +304,13 @@ static enum atl_code update_guest_acl(struct config_service *config, const bool 
         text = size > 0 ? (const char *)own->bytes : "";
     }
     for (size_t i = 0; i < message->n_operation; i++) {
-        if (!frees_id[i] && !joins_pool(message->operation[i]))
+        if (!frees_id[i] && !joins_pool(message->operation[i]) && message->operation[i]->rule_subject == NULL)
             continue;
         if (acl == NULL)
             acl = atl_acl_parse(text, size, arena, NULL);
         if (frees_id[i])
             config_forget_guest(acl, config_guest_path(txn->ops[i].path).vmid);
-        if (joins_pool(message->operation[i]) && join_pool(acl, message->operation[i], arena, err) != ATL_OK)
-            return err->code;
+        ATL_TRY(place_new_guest(acl, message->operation[i], arena, err));
     }
     if (acl == NULL)
         return ATL_OK;

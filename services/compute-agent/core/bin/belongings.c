@@ -12,8 +12,6 @@
 #include "pure/file_kinds.h"
 #include "pure/text.h"
 
-#define PERMISSION "permission"
-
 const char *const compute_bin_files[] = {"ha/resources.cfg", "ha/rules.cfg", "jobs.cfg", "replication.cfg",
                                          NULL};
 
@@ -30,7 +28,7 @@ struct belonging_kind {
 static const struct belonging_kind *list_kinds(struct atl_arena *arena)
 {
     const struct belonging_kind kinds[] = {
-        {PERMISSION, "permission", NULL, NULL, &atl_rpc_access_v1_Access_UpdateAcl, NULL},
+        {ATL_BIN_PERMISSION, "permission", NULL, NULL, &atl_rpc_access_v1_Access_UpdateAcl, NULL},
         {COMPUTE_BIN_HA_RESOURCE, "HA resource", "ha/resources.cfg", NULL, &atl_rpc_ha_v1_Ha_AddResource,
          NULL},
         {"ha-rule", "HA rule", "ha/rules.cfg", NULL, &atl_rpc_ha_v1_Ha_AddRule, &atl_rpc_ha_v1_Ha_SetRule},
@@ -146,7 +144,7 @@ void compute_bin_note_accounts(Atoll__Bin__V1__Record *record, const struct atl_
                                            {"roles", rule->role},
                                            {"propagate", rule->propagate ? "1" : "0"}};
         if (strcmp(rule->path, path) == 0)
-            add_belonging(record, PERMISSION, params, ATL_COUNT(params), arena);
+            add_belonging(record, ATL_BIN_PERMISSION, params, ATL_COUNT(params), arena);
     }
 }
 
@@ -244,7 +242,7 @@ static void plan_own(struct returning *back, struct compute_bin_call *call)
 {
     struct atl_arena *arena = back->arena;
     struct settings *saved = &back->saved;
-    if (strcmp(back->kind->name, PERMISSION) == 0) {
+    if (strcmp(back->kind->name, ATL_BIN_PERMISSION) == 0) {
         call->title =
             atl_arena_format(arena, "role %s of %s", value_of(saved, "roles") ?: "", saved->items[0].value);
         set_value(saved, "path", atl_arena_format(arena, "/vms/%s", back->guest), arena);
