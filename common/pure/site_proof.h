@@ -8,6 +8,11 @@
 #define ATL_SITE_KEY_FILE "priv/site-identity.key" /* the private key */
 #define ATL_PLANS_FILE    "recovery.cfg"
 #define ATL_CLAIMS_FILE   ".state/recovery/_claims"
+/*
+ * The file SITE/ID has the identity of the guest for which the rules on /sites/SITE/vms/ID were made.
+ * config-store removes those rules with the file.
+ */
+#define ATL_SITE_GUESTS_FOLDER ".state/site-guests/"
 
 /* Keys and signatures are Ed25519, in base64. These two return NULL for an invalid key. */
 char *atl_site_proof_public_key(const char *private_key, struct atl_arena *arena);

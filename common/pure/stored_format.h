@@ -19,6 +19,7 @@ enum {
     ATL_STORED_FORMAT_UNNUMBERED = 5,  /* a tree without the file has this format or an earlier one */
     ATL_STORED_FORMAT_UNWATCHED = 6,   /* all managers of HA know the flag `unwatched` of a heartbeat */
     ATL_STORED_FORMAT_SAFE_REALMS = 6, /* a directory's realm has the safe defaults */
+    ATL_STORED_FORMAT_SITE_GUESTS = 6, /* the rules on a guest of a site are bound to its identity */
 };
 
 /*

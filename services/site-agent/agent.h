@@ -17,6 +17,8 @@ struct site_agent {
     struct site_link *links[SITE_SITES_MAX];
     size_t link_count;
     char digest[ATL_DIGEST_SIZE]; /* of sites.cfg */
+    struct atl_arena binding_arena;
+    struct atl_map bindings; /* the files of ATL_SITE_GUESTS_FOLDER: identities by "SITE/ID" */
 
     struct atl_pool *followers;
     struct atl_pool *calls;
@@ -32,6 +34,11 @@ void site_links_close(struct site_agent *agent);
 struct site_link *site_links_find(const struct site_agent *agent, const char *name);
 /* The viewer is valid until the next one of that link. */
 struct site_viewer site_links_view(struct site_link *link, struct atl_subject *subject);
+
+/* Reads the bindings from the tree. */
+void site_bindings_load(struct site_agent *agent);
+/* Binds new rules on guests to their identities, and ends the rules of guests that were replaced. */
+void site_bindings_review(struct site_agent *agent);
 
 void site_serve_view(struct site_agent *agent);
 enum atl_code site_rpc_call(struct site_agent *agent, struct atl_request *request,

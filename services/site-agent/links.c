@@ -74,6 +74,7 @@ static struct site_link *provide_link(struct site_agent *agent, const Atoll__Sit
     }
 
     struct site_link *link = site_link_new(site, token);
+    link->bindings = &agent->bindings;
     if (old != NULL)
         inherit_rows(link, old);
     if (link->token != NULL)
@@ -126,7 +127,8 @@ struct site_viewer site_links_view(struct site_link *link, struct atl_subject *s
     struct site_viewer viewer = {.subject = subject,
                                  .site = link->site->site,
                                  .resources = link->shown[SITE_RESOURCES],
-                                 .owners = &link->owners};
+                                 .owners = &link->owners,
+                                 .bindings = link->bindings};
     site_viewer_init(&viewer);
     return viewer;
 }

@@ -4,16 +4,24 @@
 
 #include "agent.h"
 #include "pure/site_proof.h"
+#include "pure/stored_format.h"
 
 #define REVIEW_PERIOD (2 * ATL_SECOND)
 
 static void on_tree_batch(void *agent)
 {
     site_links_update(agent);
+    site_bindings_load(agent);
+}
+
+static void on_rules_read(void *agent)
+{
+    site_bindings_review(agent);
 }
 
 static void on_review(void *agent)
 {
+    site_bindings_review(agent);
     site_streams_review(agent);
 }
 
@@ -28,10 +36,12 @@ static enum atl_code start(struct atl_program *program, void **ret_self, ATL_UNU
     agent->streams = atl_pool_new(&threads);
 
     agent->tree_cache = atl_tree_cache_open(
-        program->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, ATL_SITES_FILE, SITE_TOKENS, NULL});
+        program->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, ATL_SITES_FILE, SITE_TOKENS,
+                                            ATL_SITE_GUESTS_FOLDER, ATL_STORED_FORMAT_FILE, NULL});
     /* First, because the authorizer's callback admits the requests that wait for this revision. */
     atl_tree_cache_on_batch(agent->tree_cache, on_tree_batch, agent);
     agent->authorizer = atl_authorizer_new(program->bus, agent->tree_cache);
+    atl_tree_cache_on_batch(agent->tree_cache, on_rules_read, agent);
     (void)atl_loop_timer(program->loop, REVIEW_PERIOD, REVIEW_PERIOD, on_review, agent);
     site_serve_view(agent);
     return ATL_OK;
@@ -49,6 +59,7 @@ static void stop(void *self)
     (void)atl_pool_free(&agent->followers);
     atl_authorizer_free(&agent->authorizer);
     atl_tree_cache_close(&agent->tree_cache);
+    atl_arena_done(&agent->binding_arena);
     free(agent);
 }
 

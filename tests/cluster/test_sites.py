@@ -154,6 +154,29 @@ class Sites(unittest.TestCase):
         self.assert_names_are_hidden(make_user(self.home, "stranger", ("/", "PVEAdmin")))
         self.assertEqual(self.find(ann, site="b", type="qemu"), ["b:qemu/100"])
 
+    def test_03_the_rule_on_a_guest_ends_with_it(self) -> None:
+        guest = "/nodes/n2/qemu/300"
+
+        def create() -> None:
+            self.far.wait(self.far.post("/nodes/n2/qemu", vmid=300, memory=64))
+            wait_for("the guest in the view", LIMIT_S, lambda: "b:qemu/300" in self.find())
+
+        def delete() -> None:
+            self.far.wait(self.far.delete(guest, **{"for-good": 1}))
+            wait_for("the view without the guest", LIMIT_S, lambda: "b:qemu/300" not in self.find())
+        create()
+        view = SiteRest(make_user(self.home, "cora", ("/sites/b/vms/300", "PVEVMUser"), ("/sites/b/vms/100", "PVEVMUser")))
+        view.get(f"{guest}/config")
+        wait_for("the identity", LIMIT_S,
+                 lambda: "b/300" in self.testbed.atoll(1, "store", "list", "--prefix", ".state/site-guests/").stdout)
+        delete()
+        create()
+        self.addCleanup(delete)
+        with self.assertRaisesRegex(ApiError, "Permission check failed"):
+            view.get(f"{guest}/config")
+        wait_for("the end of the rule", LIMIT_S, lambda: [row["path"] for row in self.home.get("/access/acl")
+                                                          if row["ugid"] == "cora@pve"] == ["/sites/b/vms/100"])
+
     def test_04_nobody_gets_more_than_the_same_rules_give_at_the_site(self) -> None:
         """Each user has a twin at the site. Guest 999 does not exist, so the methods that pass change nothing."""
         methods = [row for row in json.loads(Path(BUILD, "gen", "contract.json").read_text("utf-8")) if row["path"]]

@@ -20,6 +20,7 @@
 #include "pure/array.h"
 #include "pure/firewall_path.h"
 #include "pure/replica_record.h"
+#include "pure/site_proof.h"
 #include "pure/text.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
@@ -287,6 +288,13 @@ static enum atl_code place_new_guest(struct atl_acl *acl, const Atoll__Store__V1
     return put->rule_subject != NULL ? add_guest_rule(acl, put, err) : ATL_OK;
 }
 
+/* Returns "SITE/ID" if the operation ends the rules on that guest of a site, otherwise NULL. */
+static const char *find_ended_site_guest(const Atoll__Store__V1__Operation *operation)
+{
+    return strcmp(operation->kind, "delete") == 0 ? atl_text_after(operation->path, ATL_SITE_GUESTS_FOLDER)
+                                                  : NULL;
+}
+
 /*
  * Updates user.cfg in the same transaction. A new guest joins its pool. A deleted guest leaves its pool and
  * loses its rules, so that the next guest with this id does not inherit them. `ops` has space for one more.
@@ -304,13 +312,17 @@ static enum atl_code update_guest_acl(struct config_service *config, const bool 
         text = size > 0 ? (const char *)own->bytes : "";
     }
     for (size_t i = 0; i < message->n_operation; i++) {
-        if (!frees_id[i] && !joins_pool(message->operation[i]) && message->operation[i]->rule_subject == NULL)
+        const Atoll__Store__V1__Operation *operation = message->operation[i];
+        const char *site_guest = find_ended_site_guest(operation);
+        if (!frees_id[i] && !joins_pool(operation) && operation->rule_subject == NULL && site_guest == NULL)
             continue;
         if (acl == NULL)
             acl = atl_acl_parse(text, size, arena, NULL);
         if (frees_id[i])
             config_forget_guest(acl, config_guest_path(txn->ops[i].path).vmid);
-        ATL_TRY(place_new_guest(acl, message->operation[i], arena, err));
+        if (site_guest != NULL)
+            config_forget_site_guest(acl, site_guest);
+        ATL_TRY(place_new_guest(acl, operation, arena, err));
     }
     if (acl == NULL)
         return ATL_OK;

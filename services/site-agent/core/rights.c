@@ -83,7 +83,16 @@ static atl_privs granted_on_guest(const struct site_viewer *viewer, uint64_t vmi
     char id[24];
     (void)snprintf(id, sizeof id, "%" PRIu64, vmid);
     const struct site_row *row = atl_map_get(&viewer->resources->guests, id);
-    return find_granted(viewer, "/vms/", id, row != NULL ? row->pool : "");
+    const char *pool = row != NULL ? row->pool : "";
+    const atl_privs granted = find_granted(viewer, "/vms/", id, pool);
+
+    char key[2 * ATL_ACL_PATH_MAX];
+    (void)snprintf(key, sizeof key, "%s/%s", viewer->site, id);
+    const char *bound = viewer->bindings != NULL ? atl_map_get(viewer->bindings, key) : NULL;
+    if (bound == NULL || (row != NULL && strcmp(row->identity, bound) == 0))
+        return granted;
+    /* The rules on this id may mean another guest, so they can restrict, but give nothing. */
+    return granted & find_granted(viewer, "/vms/", "*", pool);
 }
 
 bool site_viewer_has(const struct site_viewer *viewer, const char *privilege, const char *folder,

@@ -20,12 +20,14 @@ struct site_owners {
 void site_owners_add(struct site_owners *owners, const char *upid, const char *person);
 void site_owners_done(struct site_owners *owners);
 
-/* One user at one site. Set the first four members, and call site_viewer_init(). */
+/* One user at one site. Set the first five members, and call site_viewer_init(). */
 struct site_viewer {
     struct atl_subject *subject;
     const char *site;
     const struct site_rows *resources; /* give the pools of the guests */
     const struct site_owners *owners;
+    const struct atl_map
+        *bindings; /* by "SITE/ID", the identity that the rules on that guest mean; or NULL */
 
     bool is_admin;
     bool sees_all;  /* an administrator, and no rule below the site says otherwise */

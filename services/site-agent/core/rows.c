@@ -26,6 +26,7 @@ struct site_row site_row_describe(enum site_list list, json_object *entry)
                              .pool = atl_json_text(entry, "pool"),
                              .storage = atl_json_text(entry, "storage"),
                              .upid = atl_json_text(entry, "upid"),
+                             .identity = atl_json_text(entry, "identity"),
                              .vmid = (uint32_t)atl_json_number(entry, "vmid"),
                              .is_running = strcmp(atl_json_text(entry, "status"), "running") == 0};
 }
@@ -78,7 +79,7 @@ static void add_row(struct site_rows *rows, const char *site, enum site_list lis
     if (row->packed.data == NULL)
         return;
 
-    const char **texts[] = {&row->type, &row->node, &row->pool, &row->storage, &row->upid};
+    const char **texts[] = {&row->type, &row->node, &row->pool, &row->storage, &row->upid, &row->identity};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
         *texts[i] = atl_arena_strdup(&rows->arena, *texts[i]);
     row->words = list_words(site, entry, &rows->arena);

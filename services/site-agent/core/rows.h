@@ -16,6 +16,7 @@ struct site_row {
     const char *pool;
     const char *storage;
     const char *upid;
+    const char *identity; /* of a guest of Atoll */
     uint32_t vmid;
     bool is_running;
 

@@ -46,6 +46,7 @@ struct site_link {
     unsigned int calls;
     struct site_rows *shown[SITE_LISTS];
     struct site_owners owners;
+    const struct atl_map *bindings; /* borrowed from the agent */
 };
 
 /* Copies both. The new link has one user. */

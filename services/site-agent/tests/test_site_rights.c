@@ -11,6 +11,9 @@
     "[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"vmid\":100,\"pool\":\"shop\"},{\"id\":\"lxc/"                 \
     "101\",\"type\":\"lxc\",\"vmid\":101}]"
 
+#define OLD_IDENTITY "0123456789abcdef0123456789abcdef"
+#define NEW_IDENTITY "fedcba9876543210fedcba9876543210"
+
 struct user {
     struct atl_arena arena;
     struct atl_subject subject;
@@ -175,11 +178,43 @@ static void addresses_and_tokens_work_as_people_write_them(ATL_UNUSED void **sta
     assert_null(site_token_read("a@pve!ci=1\r\nHost: x", &arena));
 }
 
+/* Returns whether ann may audit guest 100, which has NEW_IDENTITY, if the rules are bound to `bound`. */
+static bool may_audit_guest(const char *rules, const char *bound, bool is_listed)
+{
+    ATL_CLEANUP(user_done) struct user user = {0};
+    struct atl_map bindings = {0};
+    user_init(&user, "ann@pve", rules);
+    ATL_JSON_AT_EXIT json_object *guests = json_tokener_parse(
+        is_listed ? "[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"vmid\":100,\"identity\":\"" NEW_IDENTITY "\"}]"
+                  : "[]");
+    site_rows_free(&user.rows);
+    user.rows = site_rows_new("b", SITE_RESOURCES, guests);
+    atl_map_put(&bindings, "b/100", atl_arena_strdup(&user.arena, bound), &user.arena);
+    user.viewer.resources = user.rows;
+    user.viewer.bindings = &bindings;
+    const struct site_row row = {.list = SITE_RESOURCES, .type = "qemu", .vmid = 100};
+    return site_viewer_sees(&user.viewer, &row) == SITE_WHOLE;
+}
+
+static void a_rule_on_a_guest_does_not_reach_the_next_with_its_id(void **state)
+{
+    (void)state;
+    const char *own = "acl:1:/sites/b/vms/100:ann@pve:PVEVMUser:\n";
+    const char *all = "acl:1:/sites/b:ann@pve:PVEVMUser:\n";
+    const char *closed = "acl:1:/sites/b:ann@pve:PVEVMUser:\nacl:1:/sites/b/vms/100:ann@pve:NoAccess:\n";
+    assert_true(may_audit_guest(own, NEW_IDENTITY, true));
+    assert_false(may_audit_guest(own, OLD_IDENTITY, true));
+    assert_false(may_audit_guest(own, OLD_IDENTITY, false));
+    assert_true(may_audit_guest(all, OLD_IDENTITY, true));
+    assert_false(may_audit_guest(closed, OLD_IDENTITY, false));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_privilege_opens_more_methods_than_at_home),
         cmocka_unit_test(rules_reach_a_guest_as_the_manual_says),
+        cmocka_unit_test(a_rule_on_a_guest_does_not_reach_the_next_with_its_id),
         cmocka_unit_test(a_parameter_cannot_change_the_path),
         cmocka_unit_test(only_json_comes_back),
         cmocka_unit_test(a_proof_holds_for_one_nonce_and_one_list),

@@ -9,5 +9,7 @@
 
 /* Removes the guest from its pool, and removes the permissions on it. */
 void config_forget_guest(struct atl_acl *acl, uint32_t vmid);
+/* Removes the permissions on a guest of a site. name: "SITE/ID". */
+void config_forget_site_guest(struct atl_acl *acl, const char *name);
 
 #endif

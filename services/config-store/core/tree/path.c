@@ -135,7 +135,7 @@ static const struct rights table[] = {
      {"ha/", "priv/ha/", ".state/ha/", "nodes/*/qemu-server/", "nodes/*/lxc/"}},
     {"ha-lrm", {""}, {"priv/"}, {".state/ha/"}},
     {"sdn-agent", {"", "priv/sdn/"}, {"priv/"}, {"sdn/", "priv/sdn/", "firewall/", ".state/sdn/"}},
-    {"site-agent", {"", "priv/sites/"}, {"priv/"}, {NULL}},
+    {"site-agent", {"", "priv/sites/"}, {"priv/"}, {".state/site-guests/"}},
     /* A rehearsal changes the files of its copies. */
     {"site-worker",
      {"", "priv/sites/", "priv/site-identity.key"},
