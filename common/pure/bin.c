@@ -218,8 +218,7 @@ struct atl_list atl_bin_owners(const struct atl_acl *acl, const Atoll__Bin__V1__
     return owners;
 }
 
-/* Reads a belonging as a rule. Returns false unless it is a rule for the subject's user or one of its groups.
- */
+/* Reads a belonging as a rule. Returns false unless it names the subject's user or a group of that user. */
 static bool read_rule_for(const Atoll__Bin__V1__Belonging *belonging, const struct atl_subject *subject,
                           struct atl_arena *arena, struct atl_rule *ret_rule)
 {
