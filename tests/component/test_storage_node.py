@@ -89,7 +89,7 @@ class Storage(unittest.TestCase):
 
     def test_an_unknown_node_gets_a_warning(self) -> None:
         self.addCleanup(self.write_storages, "")
-        for words in (("create", "far", "--type", "dir", "--path", str(self.top)), ("update", "far")):
+        for words in (("create", "far", "--type", "dir", "--path", str(self.top)), ("set", "far")):
             said = self.env.atoll("storage", *words, "--nodes", f"{self.env.name},typo").stderr
             self.assertEqual(re.findall("has no node '(.*)'", said), ["typo"])
 
