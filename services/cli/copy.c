@@ -39,6 +39,7 @@ struct copy {
     uint32_t uid; /* these three may be UNCHANGED */
     uint32_t gid;
     uint32_t mode;
+    mode_t source_mode;
 };
 
 /* Call it before anything else can change errno. */
@@ -48,10 +49,10 @@ static enum atl_code fail_file(const char *action, const char *path, struct atl_
                     strerror(errno));
 }
 
-/* A copy with a mode is private until it has that mode. */
+/* A copy with a mode is private until it has that mode. Another one is no more open than its source. */
 static mode_t first_mode(const struct copy *copy)
 {
-    return copy->mode != UNCHANGED ? 0600 : 0644;
+    return copy->mode != UNCHANGED ? 0600 : 0644 & copy->source_mode;
 }
 
 /* The mode comes last, because the other steps clear the setuid bit. */
@@ -245,6 +246,10 @@ enum atl_code cli_container_copy(const struct cli_args *args, const char *entran
         ATL_TRY(open_host_source(&copy, &from, err));
     else
         ATL_TRY(open_inside(&copy, init, &from, err));
+    struct stat source;
+    if (fstat(from, &source) != 0)
+        return fail_file("read", copy.source, err);
+    copy.source_mode = S_ISREG(source.st_mode) ? source.st_mode : 0644; /* the mode of a pipe says nothing */
     if (pushes)
         ATL_TRY(open_inside(&copy, init, &to, err));
     else

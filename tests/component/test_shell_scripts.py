@@ -108,6 +108,10 @@ class RunningContainer(unittest.TestCase):
         self.assertEqual(output("lxc-attach -n 101 -- /bin/hostname; lxc-info -n 101 -sH; lxc-ls -1 --running").split()[:3],
                          ["ct101", "RUNNING", "101"])
 
+    def test_a_private_file_stays_private_in_both_directions(self) -> None:
+        shell("echo key >private; chmod 600 private; pct push 101 private /tmp/key; pct pull 101 /tmp/key private-copy")
+        self.assertEqual(output("pct exec 101 -- stat -c %a /tmp/key; stat -c %a private-copy").split(), ["600", "600"])
+
     def test_push_and_pull_set_owner_and_mode(self) -> None:
         shell("pct exec 101 -- sh -c 'echo web:x:33:44::/: >>/etc/passwd; echo site:x:55: >>/etc/group'\n"
               "head -c 2500000 /dev/urandom >sent; pct push 101 sent /tmp/a --user web --group site --perms 4750\n"
