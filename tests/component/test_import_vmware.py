@@ -275,9 +275,15 @@ class Host(ImportCase):
     def test_a_disk_that_cannot_be_right_is_refused(self) -> None:
         self.web.is_running = True
         self.assertIn("guest-is-running", [warning["type"] for warning in self.metadata(WEB + ".vmx")["warnings"]])
+        with self.assertRaisesRegex(ApiError, "which is running or suspended"):
+            self.create(WEB + ".vmdk")
+        self.web.is_running, self.web.is_suspended = False, True  # its host locks no file
+        with self.assertRaisesRegex(ApiError, "which is running or suspended"):
+            self.create(WEB + ".vmdk")
+        self.web.is_suspended, self.web.is_read_by_backup = False, True
         with self.assertRaisesRegex(ApiError, "web-flat.vmdk' is locked; shut its machine down"):
             self.create(WEB + ".vmdk")
-        self.web.is_running = False
+        self.web.is_read_by_backup = False
         self.esxi.on_read = lambda request, _offset: request.answer(200, SYSTEM) or True
         with self.assertRaisesRegex(ApiError, "does not send the requested part"):
             self.create(WEB + ".vmdk")

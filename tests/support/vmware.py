@@ -59,6 +59,14 @@ def archive(members: dict[str, bytes], *more: tarfile.TarInfo) -> bytes:
     return packed.getvalue()
 
 
+def to_xml(value: object) -> str:
+    """A list stands for the files of a machine."""
+    if not isinstance(value, list):
+        return escape(str(value))
+    return "".join(f"<VirtualMachineFileLayoutExFileInfo><key>{key}</key><name>{escape(name)}</name>"
+                   "</VirtualMachineFileLayoutExFileInfo>" for key, name in enumerate(value))
+
+
 def descriptor(flat: str, size: int, more: str = "") -> bytes:
     return (f'# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType="vmfs"\n{more}\n'
             f'RW {size // 512} VMFS "{flat}"\nddb.thinProvisioned = "1"\n').encode()
@@ -70,6 +78,8 @@ class Machine:
     vmx: str
     flats: list[str] = field(default_factory=list)
     is_running: bool = False
+    is_suspended: bool = False
+    is_read_by_backup: bool = False
 
 
 class EsxiRequest(Request):
@@ -121,7 +131,8 @@ class EsxiRequest(Request):
             self.answer(401)
         elif body is None:
             self.answer(404)
-        elif any(machine.is_running and label in machine.flats for machine in self.server.machines):
+        elif any((machine.is_running or machine.is_read_by_backup) and label in machine.flats
+                 for machine in self.server.machines):
             self.answer(500)
         else:
             last = min(last, len(body) - 1)
@@ -176,7 +187,9 @@ class Esxi(Publisher):
         return {"orphan": {"name": "Unknown"}} | {
             str(at): {"name": machine.name, "config.files.vmPathName": machine.vmx, "summary.storage.uncommitted": 0,
                       "summary.storage.committed": sum(len(self.datastore[flat]) for flat in machine.flats),
-                      "runtime.powerState": "poweredOn" if machine.is_running else "poweredOff"}
+                      "runtime.powerState": "poweredOn" if machine.is_running else "suspended" if machine.is_suspended
+                      else "poweredOff",
+                      "layoutEx.file": [machine.vmx, *machine.flats, *(flat.replace("-flat.", ".") for flat in machine.flats)]}
             for at, machine in enumerate(self.machines)}
 
     def page(self, objects: list[str]) -> str:
@@ -198,6 +211,6 @@ class Esxi(Publisher):
         kind = call.findtext(f".//{VIM}obj", "").removeprefix("session[1]")
         paths = {path.text for path in call.iter(VIM + "pathSet")}
         return self.page([f'<objects><obj type="{kind}">{name}</obj>' + "".join(
-            f"<propSet><name>{path}</name><val>{escape(str(value))}</val></propSet>"
+            f"<propSet><name>{path}</name><val>{to_xml(value)}</val></propSet>"
             for path, value in properties.items() if path in paths) + "</objects>"
             for name, properties in self.objects(kind).items()])

@@ -48,6 +48,7 @@ enum atl_code importer_reader_read_disk(struct importer_reader *reader,
 enum atl_code importer_reader_disks(struct importer_reader *reader, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf sector = {0};
+    ATL_TRY(importer_reader_check_off(reader, err));
     for (size_t i = 0; i < reader->job->n_files; i++) {
         Atoll__Storage__V1__EsxiFile *file = reader->job->files[i];
         struct importer_reader_disk disk = {0};

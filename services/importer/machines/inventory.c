@@ -1,4 +1,5 @@
-/* The verbs "list" and "machine": list the machines of a server, and describe one of them. */
+/* The verbs "list" and "machine", which list and describe the machines of a server, and the check of their
+ * power state. */
 #include <string.h>
 
 #include "atoll/storage/v1/import.msg.h"
@@ -92,13 +93,14 @@ struct machine_op {
     struct atl_machine machine;
 };
 
-static enum atl_code find_datacenter(struct machine_op *op, struct atl_error *err)
+static enum atl_code find_datacenter(struct importer_reader *reader, const char *path,
+                                     const struct datacenter **ret_datacenter, struct atl_error *err)
 {
-    ATL_TRY(list_datacenters(op->reader, &op->datacenter, err));
-    for (; op->datacenter->id != NULL; op->datacenter++)
-        if (strcmp(op->datacenter->path, op->file->datacenter) == 0)
+    ATL_TRY(list_datacenters(reader, ret_datacenter, err));
+    for (; (*ret_datacenter)->id != NULL; (*ret_datacenter)++)
+        if (strcmp((*ret_datacenter)->path, path) == 0)
             return ATL_OK;
-    return atl_fail(err, ATL_E_ABSENT, NULL, "the server has no datacenter '%s'", op->file->datacenter);
+    return atl_fail(err, ATL_E_ABSENT, NULL, "the server has no datacenter '%s'", path);
 }
 
 /* Warns if the machine is not powered off. One that is not registered on the server cannot run there. */
@@ -172,10 +174,60 @@ enum atl_code importer_reader_machine(struct importer_reader *reader, struct atl
 {
     struct machine_op op = {
         .reader = reader, .file = reader->job->files[0], .machine = {.arena = &reader->arena}};
-    ATL_TRY(find_datacenter(&op, err));
+    ATL_TRY(find_datacenter(reader, op.file->datacenter, &op.datacenter, err));
     ATL_TRY(read_power_state(&op, err));
     ATL_TRY(read_settings(&op, err));
     for (size_t i = 0; i < op.machine.disk_count; i++)
         ATL_TRY(locate_disk(&op, &op.machine.disks[i], err));
     return atl_machine_translate(&op.machine, "esxi", &reader->result.metadata, err);
+}
+
+/* --- the machines of disks --- */
+
+/* Looks at each <name> below the machine. Those in layoutEx.file have the form "[datastore] path". */
+static bool has_file(const struct atl_xml *machine, const Atoll__Storage__V1__EsxiFile *wanted,
+                     struct atl_arena *arena)
+{
+    for (const struct atl_xml *name = NULL; (name = atl_xml_find(machine, name, "name")) != NULL;) {
+        const char *label = atl_xml_child_text(name->parent, "name", arena);
+        const Atoll__Storage__V1__EsxiFile *file =
+            label[0] == '[' ? storage_esxi_file_resolve(wanted, label, arena) : NULL;
+        if (file != NULL && strcmp(file->datastore, wanted->datastore) == 0 &&
+            strcmp(file->path, wanted->path) == 0)
+            return true;
+    }
+    return false;
+}
+
+static enum atl_code list_power_states(struct importer_reader *reader, const char *path,
+                                       struct importer_soap_objects *ret_machines, struct atl_error *err)
+{
+    const struct datacenter *datacenter = NULL;
+    ATL_TRY(find_datacenter(reader, path, &datacenter, err));
+    const struct importer_reader_query query = {datacenter->id, "VirtualMachine",
+                                                PATHS("name", "runtime.powerState", "layoutEx.file")};
+    *ret_machines = (struct importer_soap_objects){0};
+    return importer_reader_retrieve(reader, &query, ret_machines, err);
+}
+
+enum atl_code importer_reader_check_off(struct importer_reader *reader, struct atl_error *err)
+{
+    struct atl_arena *arena = &reader->arena;
+    struct importer_soap_objects machines = {0};
+    Atoll__Storage__V1__EsxiFile *const *disks = reader->job->files;
+    for (size_t i = 0; i < reader->job->n_files; i++) {
+        if (i == 0 || strcmp(disks[i]->datacenter, disks[i - 1]->datacenter) != 0)
+            ATL_TRY(list_power_states(reader, disks[i]->datacenter, &machines, err));
+        for (size_t k = 0; k < machines.count; k++) {
+            const struct atl_xml *machine = machines.items[k];
+            if (strcmp(importer_soap_property(machine, "runtime.powerState", arena), "poweredOff") != 0 &&
+                has_file(machine, disks[i], arena))
+                return atl_fail(
+                    err, ATL_E_STATE, NULL,
+                    "'%s' belongs to the machine '%s', which is running or suspended; shut it down first",
+                    storage_esxi_file_label(disks[i], arena),
+                    storage_name_unescape(importer_soap_property(machine, "name", arena), arena));
+        }
+    }
+    return ATL_OK;
 }

@@ -91,6 +91,13 @@ ATL_MUST_CHECK enum atl_code importer_reader_read_disk(struct importer_reader *r
                                                        uint64_t offset, size_t size, struct atl_buf *data,
                                                        struct atl_error *err);
 
+/*
+ * Fails if a disk of the job belongs to a machine that is not powered off (inventory.c). A host locks only
+ * the disks of a running machine, and those of a suspended one lack what is in its memory. Errors:
+ * ATL_E_STATE.
+ */
+ATL_MUST_CHECK enum atl_code importer_reader_check_off(struct importer_reader *reader, struct atl_error *err);
+
 /* --- the verbs; see ReaderJob in import.proto --- */
 
 typedef enum atl_code importer_reader_verb_fn(struct importer_reader *reader, struct atl_error *err);

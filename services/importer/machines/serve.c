@@ -158,6 +158,7 @@ enum atl_code importer_reader_serve(struct importer_reader *reader, struct atl_e
     static struct serve_op op = {.lock = PTHREAD_MUTEX_INITIALIZER}; /* the threads outlive this function */
     char mark = 0;
     op.reader = reader;
+    ATL_TRY(importer_reader_check_off(reader, err));
     ATL_TRY(open_disks(&op, err));
     reader->is_patient = true;
 
