@@ -158,9 +158,59 @@ static bool canonical_form_is_ambiguous(struct atl_codec_text_reader *text, cons
     return atl_text_cut_comment(copy) != NULL || atl_text_unquote(copy) != copy;
 }
 
+/* For an interface, a key that resembles a known one counts too, because it must not lose a misspelt `tag`.
+ */
+static bool is_property_of(const struct atl_field *field, const char *word, struct atl_arena *arena)
+{
+    const struct atl_message *table = atl_codec_value_field(field)->sub;
+    struct atl_codec_target target;
+    const char *key = atl_codec_lenient_key(table, word, arena);
+    for (uint32_t i = 0; i < table->count; i++)
+        if (table->fields[i].key_alias != NULL && atl_codec_in_set(&table->fields[i], key))
+            return true;
+    return atl_codec_find(table, NULL, key, &target) ||
+           (strcmp(field->name, "net") == 0 && atl_codec_text_similar(table, key) != NULL);
+}
+
+/*
+ * Reads the line of a guest without the properties that the table lacks, because Proxmox VE adds some in each
+ * release. The line stays as it is written until the setting changes. Returns false if that does not help.
+ */
+static bool set_known_properties(struct atl_codec_text_reader *text, const struct atl_codec_pair *pair)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf known = {0};
+    const char *unknown = NULL;
+    for (char *rest = atl_arena_strdup(&arena, pair->value), *part; (part = strsep(&rest, ",")) != NULL;) {
+        char *key = atl_text_trim(atl_arena_strndup(&arena, part, strcspn(part, "=")));
+        if (strchr(part, '=') != NULL && !is_property_of(pair->field, key, &arena))
+            unknown = key;
+        else
+            atl_buf_printf(&known, "%s%s", known.length > 0 ? "," : "", part);
+    }
+    if (unknown == NULL || known.length == 0 || atl_codec_text_fault(text, pair->key, known.data) != NULL ||
+        !atl_codec_text_set_field(text, pair->key, atl_arena_strdup(text->arena, known.data)))
+        return false;
+    atl_warnings_add(text->warnings, text->lines.number, pair->word,
+                     "the unknown property '%.40s' is ignored", unknown);
+    preserve_comment(text, pair);
+    return true;
+}
+
+/* Other files keep the whole line out: without one of its keys, a retention would delete more backups. */
+static bool may_skip_properties(const struct atl_codec_text_reader *text, const struct atl_codec_pair *pair)
+{
+    const struct atl_message *table = atl_codec_value_field(pair->field)->sub;
+    return table != NULL && table->style == ATL_STYLE_PROPERTY && !has_comment_or_quote_char(pair->value) &&
+           (strcmp(text->table->name, "atoll.qemu.v1.File") == 0 ||
+            strcmp(text->table->name, "atoll.lxc.v1.File") == 0);
+}
+
 /* A value that is valid with its '#' or its quotes may have come through the API, so it stays whole. */
 void atl_codec_text_setting(struct atl_codec_text_reader *text, const struct atl_codec_pair *pair)
 {
+    if (may_skip_properties(text, pair) && set_known_properties(text, pair))
+        return;
     char *copy = atl_arena_strdup(text->arena, pair->value);
     bool commented = atl_text_cut_comment(copy) != NULL;
     const char *bare = atl_text_unquote(copy);

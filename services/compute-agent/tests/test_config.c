@@ -246,6 +246,21 @@ static void only_backups_of_earlier_builds_keep_the_automatic_layout(void **stat
     }
 }
 
+static void an_unknown_property_costs_only_itself(void **state)
+{
+    (void)state;
+    const char *text =
+        "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,novelty=1\nmeta: creation-qemu=10.1.2,novelty=7\n"
+        "net1: virtio=BC:24:11:00:00:02,bridge=vmbr0,tagg=30\n";
+    struct fixture *f = load(text);
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    assert_non_null(f->file.main->state->meta);
+    assert_string_equal(f->file.main->state->meta->creation_qemu, "10.1.2");
+    assert_int_equal(f->file.main->config->n_net, 1); /* net1 would be on the wrong VLAN */
+    compute_file_write(&f->file, &out);
+    assert_string_equal(out.data, text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +275,7 @@ int main(void)
         cmocka_unit_test(other_prefixes_are_kept_and_never_multicast),
         cmocka_unit_test(requests_for_new_volumes_are_parsed),
         cmocka_unit_test(only_backups_of_earlier_builds_keep_the_automatic_layout),
+        cmocka_unit_test(an_unknown_property_costs_only_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
