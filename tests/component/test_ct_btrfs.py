@@ -126,7 +126,11 @@ class Btrfs(unittest.TestCase):
         self.assertLess(self.env.rest.get(self.env.path("lxc/150/status/current"))["disk"], 5 << 20)
         subprocess.run(["btrfs", "-q", "subvolume", "create", self.root(150) / "own"], check=True)
         (self.root(150) / "own/data").write_text("precious")
-        self.assertIn("snapshots lack", self.task("lxc/150/snapshot", snapname="after"))
+        with self.assertRaisesRegex(TaskError, "a snapshot would lack"):
+            self.task("lxc/150/snapshot", snapname="refused")
+        (self.root(150) / "own/data").unlink()
+        self.task("lxc/150/snapshot", snapname="after")
+        (self.root(150) / "own/data").write_text("precious")
         with self.assertRaisesRegex(TaskError, "a rollback would lose them"):
             self.task("lxc/150/snapshot/after/rollback")
         self.task("vzdump", vmid=150, storage="plain")

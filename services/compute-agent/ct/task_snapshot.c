@@ -97,8 +97,10 @@ static enum atl_code check_volume(struct compute_op *op, const struct compute_op
     ATL_TRY(
         compute_guest_call_volume(op->guest, &atl_rpc_storage_v1_Volumes_Path, volume->volid, &info, err));
     if (info->holds_subvolumes)
-        atl_task_warn(op->guest->task, "%s: snapshots lack the files in the container's own btrfs subvolumes",
-                      volume->name);
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "%s: a snapshot would lack the files in the container's own btrfs subvolumes, and a "
+                        "rollback would lose them; use a backup instead",
+                        volume->name);
     if (info->snapshots != NULL)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "snapshot feature is not available for %s (%s)", volume->name,

@@ -104,8 +104,10 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         if (info->shared || !is_selected(sync, disk.volid))
             continue;
         if (info->holds_subvolumes)
-            atl_task_warn(guest->task, "%s: replicas lack the files in the container's own btrfs subvolumes",
-                          disk.name);
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "%s: a replica would lack the files in the container's own btrfs subvolumes; "
+                            "move these files into plain folders",
+                            disk.name);
         disk.has_streams = info->stream != NULL;
         const struct atl_coded_text obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
         if (obstacle.text != NULL)
