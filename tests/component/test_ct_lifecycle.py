@@ -167,6 +167,17 @@ class Settings(Case):
         self.assertEqual(self.inside(102, "/bin/busybox stat -c '%u %g %a' /share/mine /var /bin").stdout,
                          "1000 1000 644\n33 34 750\n0 0 755\n")
 
+    def test_a_folder_of_the_host_is_the_same_at_a_start_and_when_it_is_added(self) -> None:
+        sh("mkdir -m 700 home; mkdir -m 777 home/tank home/tank/early home/tank/late; mount -t tmpfs none home/tank/early; "
+           "touch home/tank/top home/tank/early/file", node.top)
+        self.addCleanup(sh, "umount home/tank/early home/tank/late", node.top)
+        self.create(119, mp0=f"{node.top}/home/tank,mp=/started,ro=1", start=1)
+        rest.put(f"{LXC}/119/config", mp1=f"{node.top}/home/tank,mp=/added,ro=1")
+        sh("mount -t tmpfs none home/tank/late; touch home/tank/late/file", node.top)
+        for path in ("/started", "/added"):
+            script = f"/bin/busybox mount -o remount,bind,rw {path}; cd {path}; echo >new; /bin/busybox find . -type f"
+            self.assertEqual(self.inside(119, script).stdout, "./top\n", path)
+
     def test_a_device_mount_point_and_quota_options(self) -> None:
         sh("truncate -s 8M device.img; mkfs.ext4 -q device.img", node.top)
         loop = output("losetup", "--find", "--show", os.path.join(node.top, "device.img")).strip()
@@ -473,7 +484,7 @@ class Volumes(VolumeCase):
         rest.post("/pools", poolid="clones")
         self.ok(rest.post(f"{LXC}/130/clone", newid=131, snapname="base", storage="other", hostname="copy", pool="clones"))
         self.assert_data(131, "old")
-        self.assertEqual(self.inside(131, "/bin/busybox cat /etc/hostname /etc/machine-id").stdout, "copy\nuninitialized\n")
+        self.assertEqual(self.inside(131, "/bin/busybox cat /etc/hostname /etc/machine-id").stdout, "copy\n")
         self.assertEqual(volumes(131), ["other:vm-131-disk-0.raw", "other:vm-131-disk-1.raw"])
         self.assertNotEqual(self.config(131)["net0"], self.config(130)["net0"])
         self.assertEqual((self.config(131)["description"], self.snapshots(131)), ("notes\n", {"current": None}))

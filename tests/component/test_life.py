@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import signal
 import time
 import unittest
 from pathlib import Path
@@ -259,6 +260,26 @@ class Life(unittest.TestCase):
         self.do("POST", self.env.path("lxc", 170, "status", "stop"))
         for vmid in (170, 171):
             self.do("DELETE", self.env.path("lxc", vmid))
+
+    def test_a_start_at_boot_survives_the_agent_until_its_task_exists(self) -> None:
+        for vmid, startup in ((175, "order=1,up=4"), (176, "order=2")):
+            self.env.make_ct(vmid, start=False, onboot=1, startup=startup)
+            self.addCleanup(self.do, "DELETE", self.env.path("lxc", vmid))
+            self.addCleanup(self.do, "POST", self.env.path("lxc", vmid, "status", "stop"))
+        self.env.node.down()
+        self.env.node.up()
+        self.env.node.wait_ready(60)
+        wait_for_api("the first container", 30, lambda: self.status("lxc", 175)["status"] == "running")
+        storage_agent = self.env.pid("storage-agent")
+        os.kill(storage_agent, signal.SIGSTOP)
+        try:
+            time.sleep(7)  # the second start begins, and waits for its volume
+            self.assertEqual(self.status("lxc", 176)["status"], "stopped")
+            killed = self.env.kill("compute-agent")
+        finally:
+            os.kill(storage_agent, signal.SIGCONT)
+        self.env.wait_restarted(killed)
+        wait_for_api("the second container", 30, lambda: self.status("lxc", 176)["status"] == "running")
 
     def test_no_more_guests_start_at_once_than_the_cluster_allows(self) -> None:
         calls, hook = Path(self.env.node.state_dir, "hook-calls"), Path(self.env.node.state_dir, "local/snippets/slow")

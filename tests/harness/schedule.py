@@ -163,6 +163,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.file_restore": (BACKUP + "mover/browse/", COMPUTE + "backup/file_", GATEWAY + "download.c"),
     "component.files": ("common/pure/", "common/tree/"),
     "component.guest_image": ("deploy/guest-image/",),
+    "component.hangs": (COMPUTE + "drivers/", COMPUTE + "ct/file_calls.", COMPUTE + "vm/hypervisor.", COMPUTE + "vm/live_state.c",
+                        STORAGE + "drivers/pbs.c", STORAGE + "remains/", "services/node-agent/health/", "common/io/file_probe."),
     "component.host_network": (SDN + "host/", SDN + "core/host/", SDN + "apply/", GATEWAY + "connection.c"),
     "component.kill": ("common/bus/", "common/io/", "common/task/", "common/service/", *CONFIG_FRAME),
     "component.life": (COMPUTE, STORAGE),

@@ -1,15 +1,13 @@
 /* Starts the backup of a container, and reads the configuration in such a backup. */
 #include "backup/ct_backup.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 
 #include "atoll/backup/v1/files.msg.h"
 #include "ct/ct.h"
+#include "ct/file_calls.h"
 #include "ct/hooks.h"
 #include "guest/ha.h"
-#include "io/fs.h"
 #include "io/process.h"
 #include "pure/pack.h"
 
@@ -47,7 +45,9 @@ void compute_ct_backup_start(struct compute_agent *compute, struct atl_request *
 
 /* --- the configuration in a backup --- */
 
-struct describe_op { /* in the request's arena */
+struct describe_op {
+    const struct compute_ct_module *module;
+    ProtobufCBinaryData job; /* in the request's arena */
     struct atl_request *request;
     const char *volid;
     compute_ct_contents_fn *fn;
@@ -75,34 +75,23 @@ static void on_described(const struct atl_process_end *end, void *user)
     atl_request_fail(op->request, &error, NULL);
 }
 
-void compute_ct_backup_describe(struct compute_agent *compute, struct atl_request *request,
-                                const Atoll__Backup__V1__BackupPlace *place, compute_ct_contents_fn *fn,
-                                void *user)
+static void start_reader(int fd, const char *cause, void *user)
 {
-    const struct compute_ct_module *module = compute_module_state(compute, &compute_ct_module);
+    struct describe_op *op = user;
+    struct atl_request *request = op->request;
     struct atl_arena *arena = atl_request_arena(request);
-    struct describe_op *op = atl_arena_new(arena, struct describe_op);
-    *op = (struct describe_op){
-        .request = request, .volid = atl_arena_strdup(arena, place->volid), .fn = fn, .user = user};
-    Atoll__Backup__V1__BackupPlace copy = *place;
-    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
-    pb_backup_files_job_set_action(&job, "describe");
-    job.place = &copy;
-    const ProtobufCBinaryData packed = atl_pack(&job.base, arena);
-    ATL_CLOSE_AT_EXIT int fd =
-        place->path != NULL ? open(place->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    const struct compute_ct_module *module = op->module;
     struct atl_error error = {0};
-    if (place->path != NULL && fd < 0) {
-        (void)atl_fail(&error, ATL_E_ABSENT, NULL, "cannot read the backup '%s': %s", place->volid,
-                       strerror(errno));
+    if (cause != NULL && fd < 0) {
+        (void)atl_fail(&error, ATL_E_ABSENT, NULL, "cannot read the backup '%s': %s", op->volid, cause);
         atl_request_fail(request, &error, NULL);
         return;
     }
     const char *const argv[] = {atl_arena_format(arena, "%s/atoll-backup-files", module->host.helper_dir),
                                 NULL};
     const struct atl_process_options options = {.argv = argv,
-                                                .input = (const char *)packed.data,
-                                                .input_size = packed.len,
+                                                .input = (const char *)op->job.data,
+                                                .input_size = op->job.len,
                                                 .capture = CONTENTS_BYTES_MAX,
                                                 .pass = &fd,
                                                 .pass_count = fd >= 0 ? 1 : 0,
@@ -110,12 +99,34 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
     struct atl_process *process = NULL;
     enum atl_code code =
         reader_count < READERS_MAX
-            ? atl_process_start(compute->loop, &options, on_described, op, &process, &error)
+            ? atl_process_start(module->compute->loop, &options, on_described, op, &process, &error)
             : atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "too many backups are being opened; try again");
     if (code == ATL_OK)
         reader_count++;
     else
         atl_request_fail(request, &error, NULL);
+}
+
+void compute_ct_backup_describe(struct compute_agent *compute, struct atl_request *request,
+                                const Atoll__Backup__V1__BackupPlace *place, compute_ct_contents_fn *fn,
+                                void *user)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Backup__V1__BackupPlace copy = *place;
+    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
+    pb_backup_files_job_set_action(&job, "describe");
+    job.place = &copy;
+    struct describe_op *op = atl_arena_new(arena, struct describe_op);
+    *op = (struct describe_op){.module = compute_module_state(compute, &compute_ct_module),
+                               .request = request,
+                               .volid = atl_arena_strdup(arena, place->volid),
+                               .job = atl_pack(&job.base, arena),
+                               .fn = fn,
+                               .user = user};
+    if (place->path != NULL)
+        compute_ct_open_file(op->module, request, place->path, start_reader, op);
+    else
+        start_reader(-1, NULL, op);
 }
 
 static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)

@@ -14,6 +14,7 @@
 #include "core/ct/volume.h"
 #include "ct/creations.h"
 #include "ct/ct.h"
+#include "ct/file_calls.h"
 #include "ct/hooks.h"
 #include "ct/task.h"
 #include "io/log.h"
@@ -196,6 +197,7 @@ struct compute_ct_guest *compute_ct_refresh_guest(struct compute_ct_module *modu
     insert_guest(module, guest);
     if (fd >= 0)
         guest->watch = atl_loop_fd(module->compute->loop, fd, ATL_READ, on_monitor_exit, guest);
+    compute_ct_measure_space(guest);
     log_guest("guest-started", vmid, "is running");
     publish_state(module, vmid);
     return guest;
@@ -218,29 +220,37 @@ const char *compute_ct_state_text(const struct compute_ct_module *module, uint32
 
 /* --- usage --- */
 
-void compute_ct_sample_usage(struct compute_ct_module *module, struct compute_ct_guest *guest, uint64_t nets,
-                             atl_ns age_max, struct compute_ct_usage *ret_use)
+static void read_usage(struct compute_ct_module *module, struct compute_ct_guest *guest, uint64_t nets)
 {
+    struct compute_ct_usage *use = &guest->use;
     uint32_t indexes[COMPUTE_CT_NETS];
     size_t count = 0;
     const atl_ns now = atl_loop_now(module->compute->loop);
-    if (guest->read_at != 0 && now - guest->read_at < age_max) {
-        *ret_use = guest->use;
-        return;
-    }
     for (uint32_t i = 0; i < COMPUTE_CT_NETS; i++)
         if ((nets >> i & 1) != 0)
             indexes[count++] = i;
-    module->driver->use(&module->host, guest->vmid, &guest->run, indexes, count, ret_use);
-    guest->use = *ret_use;
+    module->driver->use(&module->host, guest->vmid, &guest->run, indexes, count, use);
+    compute_ct_measure_space(guest);
     guest->read_at = now;
     if (guest->sampled_at == 0) {
-        guest->cpu_ns = ret_use->cpu_ns;
+        guest->cpu_ns = use->cpu_ns;
         guest->sampled_at = now;
-    } else if (now - guest->sampled_at >= ATL_SECOND && ret_use->cpu_ns >= guest->cpu_ns) {
-        guest->cpu_cores = (double)(ret_use->cpu_ns - guest->cpu_ns) / (double)(now - guest->sampled_at);
-        guest->cpu_ns = ret_use->cpu_ns;
+    } else if (now - guest->sampled_at >= ATL_SECOND && use->cpu_ns >= guest->cpu_ns) {
+        guest->cpu_cores = (double)(use->cpu_ns - guest->cpu_ns) / (double)(now - guest->sampled_at);
+        guest->cpu_ns = use->cpu_ns;
         guest->sampled_at = now;
+    }
+}
+
+void compute_ct_sample_usage(struct compute_ct_module *module, struct compute_ct_guest *guest, uint64_t nets,
+                             atl_ns age_max, struct compute_ct_usage *ret_use)
+{
+    if (guest->read_at == 0 || atl_loop_now(module->compute->loop) - guest->read_at >= age_max)
+        read_usage(module, guest, nets);
+    *ret_use = guest->use;
+    if (module->driver->space != NULL) {
+        ret_use->disk_bytes = guest->space.used_bytes;
+        ret_use->disk_total_bytes = guest->space.total_bytes;
     }
 }
 
@@ -515,6 +525,7 @@ static void note_task_end(struct compute_ct_module *module, const struct atl_tas
         return;
     guest->stopped_by_task = false;
     guest->read_at = 0;
+    compute_ct_measure_space(guest);
 }
 
 static bool is_container_task(const struct compute_ct_module *module, const struct atl_task_info *info)
@@ -604,6 +615,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     compute_guest_folder(&compute_ct_kind, compute->options.node, prefix);
     module->infos = compute_guest_info_open(compute->tree_cache, prefix, read_info);
     compute_guest_info_on_locked_arrival(module->infos, on_locked_arrival, module);
+    compute_ct_file_calls_open(module);
     find_running_containers(module);
     const struct compute_cleanup_options cleanup = {.compute = compute,
                                                     .kind = &compute_ct_kind,
@@ -624,6 +636,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
 static void module_close(void *self)
 {
     struct compute_ct_module *module = self;
+    compute_ct_file_calls_close(module);
     atl_process_free(module->key_generator);
     compute_ct_free_start_ops(module);
     compute_ct_volumes_close(module);

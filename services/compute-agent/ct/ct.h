@@ -24,7 +24,10 @@ struct compute_ct_guest {
     struct compute_ct_module *module;
     bool stopped_by_task; /* a task has run the hook script */
     struct compute_ct_usage use;
-    atl_ns read_at;  /* of `use`; 0: it is outdated */
+    atl_ns read_at;                /* of `use`; 0: it is outdated */
+    struct compute_ct_space space; /* the last known; see file_calls.h */
+    uint32_t space_key;            /* 0: not chosen yet */
+    bool is_measuring;
     uint64_t cpu_ns; /* at the last sample */
     atl_ns sampled_at;
     double cpu_cores; /* used between the last two samples, in cores */
@@ -44,6 +47,7 @@ struct compute_ct_module {
     size_t guest_capacity;
     struct compute_ct_start_op *start_ops; /* starts in preparation that have no request */
     struct compute_ct_wait *waits;         /* requests that wait for the end of their task */
+    struct atl_pool *file_pool;            /* see file_calls.h */
     char start_program[320];
     struct atl_process *key_generator; /* NULL: none runs */
     struct compute_cleanup *cleanup;   /* removes interrupted creations */

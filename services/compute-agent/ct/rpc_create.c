@@ -4,7 +4,6 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
@@ -13,6 +12,7 @@
 #include "core/ct/update.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
+#include "ct/file_calls.h"
 #include "ct/hooks.h"
 #include "guest/create.h"
 #include "guest/ha.h"
@@ -213,6 +213,28 @@ static void query_storages(void *user)
                       config->mp[i]->value->volume);
 }
 
+static void on_template_opened(int fd, const char *cause, void *user)
+{
+    struct create_op *create_op = user;
+    if (fd >= 0) {
+        query_storages(create_op);
+        return;
+    }
+    (void)atl_fail(&create_op->error, ATL_E_INVALID, "ostemplate", "'%s' is not a file on node '%s': %s",
+                   create_op->create.ostemplate, create_op->module->compute->options.node, cause);
+    fail_request(create_op);
+}
+
+static void find_template(void *user)
+{
+    struct create_op *create_op = user;
+    const char *template = create_op->create.ostemplate;
+    if (template[0] == '/')
+        compute_ct_open_file(create_op->module, create_op->request, template, on_template_opened, create_op);
+    else
+        query_storages(create_op);
+}
+
 /* --- local checks --- */
 
 static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error *err)
@@ -344,14 +366,8 @@ static enum atl_code check_template(const struct create_op *create_op, struct at
     struct atl_arena *arena = atl_request_arena(create_op->request);
     const struct compute_agent *compute = create_op->module->compute;
     const char *template = create_op->create.ostemplate;
-    if (template[0] == '/') {
-        struct stat info;
-        ATL_TRY(compute_require_host(compute, create_op->request, "ostemplate", "a path of the host", err));
-        if (stat(template, &info) == 0 && S_ISREG(info.st_mode))
-            return ATL_OK;
-        return atl_fail(err, ATL_E_INVALID, "ostemplate", "'%s' is not a file on node '%s'", template,
-                        compute->options.node);
-    }
+    if (template[0] == '/')
+        return compute_require_host(compute, create_op->request, "ostemplate", "a path of the host", err);
     const char *store = compute_ct_volume_store(template, arena);
     if (store == NULL || compute_ct_volume_kind(template) != COMPUTE_CT_VOLUME_EXISTING)
         return atl_fail(err, ATL_E_INVALID, "ostemplate",
@@ -392,7 +408,7 @@ void compute_ct_create_new(struct compute_ct_module *module, struct atl_request 
         code = check_request(create_op, &create_op->error);
     if (code == ATL_OK)
         compute_guest_check_hookscript(create_op->module->compute, request, NULL,
-                                       create_op->create.config->hookscript, query_storages, create_op);
+                                       create_op->create.config->hookscript, find_template, create_op);
     else
         fail_request(create_op);
 }

@@ -16,6 +16,7 @@
 #include "core/guest/ports.h"
 #include "core/guest/restore.h"
 #include "ct/ct.h"
+#include "guest/boot.h"
 #include "io/log.h"
 #include "pure/replica_record.h"
 #include "tree/txn.h"
@@ -76,6 +77,7 @@ static void start_task(struct compute_ct_start_op *start_op)
     if (compute_task_begin_internal(module->compute, "vzstart", id, &start_op->spec.base, NULL, &error) !=
         ATL_OK)
         atl_log(ATL_ERROR, "task-failed", "cannot start container %s: %s", id, error.text);
+    compute_boot_end_wait(module->compute->boot, start_op->spec.vmid);
     free_start_op(start_op);
 }
 
@@ -222,7 +224,7 @@ static void prepare_start(struct compute_ct_start_op *start_op)
         start->ports = compute_ct_ports(config, start_op->spec.vmid, NULL, arena);
         start->mount = atl_arena_array(arena, Atoll__Lxc__V1__Mount *, plan.mount_count);
         for (size_t i = 0; i < plan.mount_count; i++)
-            if (!plan.mounts[i].by_liblxc && !start_op->spec.adopts)
+            if (!start_op->spec.adopts)
                 find_volume(start_op, &plan.mounts[i]);
         check_owner(start_op);
         start_op->spec.start = start;

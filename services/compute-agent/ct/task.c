@@ -246,8 +246,6 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     Atoll__Lxc__V1__StartSpec spec = pb_lxc_start_spec();
     spec.mount = atl_arena_array(&worker->arena, Atoll__Lxc__V1__Mount *, plan.mount_count);
     for (size_t i = 0; i < plan.mount_count; i++) {
-        if (plan.mounts[i].by_liblxc)
-            continue;
         ATL_TRY(compute_guest_pass_setting(
             &worker->guest, plan.mounts[i].slot,
             compute_ct_task_mount(worker, &plan.mounts[i], &spec.mount[spec.n_mount], err), err));

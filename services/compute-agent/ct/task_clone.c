@@ -101,6 +101,7 @@ static enum atl_code set_up_guest(struct compute_ct_task *worker, struct atl_err
     const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
     spec.setup = compute_ct_setup_build(config, worker->vmid, resolv, &worker->arena);
     pb_lxc_setup_set_first(spec.setup, true);
+    pb_lxc_setup_set_is_clone(spec.setup, true);
     if (plan.mounts[0].ro || compute_ct_setup_is_empty(spec.setup, &worker->arena))
         return ATL_OK;
     ATL_TRY(compute_ct_task_mount(worker, &plan.mounts[0], &root, err));

@@ -161,6 +161,7 @@ static enum atl_code libvirt_open(const struct compute_driver_options *options, 
             libvirt->connection, NULL, VIR_DOMAIN_EVENT_ID_LIFECYCLE,
             VIR_DOMAIN_EVENT_CALLBACK((void (*)(void))on_lifecycle), libvirt, NULL);
         (void)virConnectSetKeepAlive(libvirt->connection, 2, 3); /* not on every transport */
+        compute_survey_raise_workers();
     }
     *ret_self = libvirt;
     return ATL_OK;
@@ -645,7 +646,7 @@ static bool monitor_answered(const struct compute_sample *sample)
     return sample->memhost > 0;
 }
 
-static void sample_domain(const virDomainStatsRecord *record, struct atl_arena *arena,
+static void sample_domain(const virDomainStatsRecord *record, const char *blockstats, struct atl_arena *arena,
                           struct compute_sample *sample)
 {
     size_t count = (size_t)record->nparams;
@@ -658,7 +659,7 @@ static void sample_domain(const virDomainStatsRecord *record, struct atl_arena *
         if (strcmp(parameter->field, "state.state") == 0)
             sample->state = from_libvirt((int)list[i].number);
     }
-    compute_sample_read(list, count, arena, sample);
+    compute_sample_read(list, count, blockstats, arena, sample);
     free(list);
     if (sample->vmid != 0 && sample->state == COMPUTE_PAUSED)
         sample->pause = pause_of(record->dom, monitor_answered(sample));
@@ -703,11 +704,12 @@ static enum atl_code libvirt_sample(void *self, struct atl_arena *arena, struct 
         struct compute_sample sample = {.vmid = compute_domain_vmid(virDomainGetName(records[i]->dom))};
         if (sample.vmid == 0)
             continue;
-        virDomainStatsRecordPtr *full = compute_survey_read(&libvirt->survey, libvirt->uri, records[i]->dom);
-        sample_domain(full != NULL ? full[0] : records[i], arena, &sample);
-        if (full == NULL) /* time has passed, and the guest may have stopped */
+        struct compute_survey_answer full =
+            compute_survey_read(&libvirt->survey, libvirt->uri, records[i]->dom);
+        sample_domain(full.records != NULL ? full.records[0] : records[i], full.blockstats, arena, &sample);
+        if (full.records == NULL) /* time has passed, and the guest may have stopped */
             (void)libvirt_state(libvirt, sample.vmid, &sample.state, NULL);
-        virDomainStatsRecordListFree(full);
+        compute_survey_answer_done(&full);
         if (sample.state != COMPUTE_STOPPED)
             samples[count++] = sample;
     }

@@ -5,20 +5,21 @@
 #include <string.h>
 #include <time.h>
 
+#include "io/log.h"
+#include "io/process.h"
 #include "io/thread.h"
 #include "pure/base.h"
 
-enum { ANSWER_S = 3, NAME_SIZE = 64, PLAIN_IDS = 1024 };
+enum { ANSWER_S = 3, NAME_SIZE = 64 };
 
 struct compute_survey {
     pthread_t thread;
     pthread_cond_t changed;
     virConnectPtr connection;
-    unsigned int plain_ids[PLAIN_IDS]; /* only for the thread; domains for which is_streaming() was false */
     /* guarded by `lock` */
     char name[NAME_SIZE]; /* the domain that the thread reads; empty: idle */
     unsigned int id;      /* libvirt's id of that domain; a restarted guest has another one */
-    virDomainStatsRecordPtr *records;
+    struct compute_survey_answer answer;
     bool closing;
     bool abandoned; /* it is in `hanging`, and its thread frees it */
     struct compute_survey *next;
@@ -27,47 +28,48 @@ struct compute_survey {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct compute_survey *hanging;
 
-/*
- * True until libvirt has dismissed the last stream job of a live restore. A domain gets such a backing image
- * only at its start, and each start gives it a new id.
- */
-static bool is_streaming(struct compute_survey *survey, virDomainPtr domain)
+void compute_survey_answer_done(struct compute_survey_answer *answer)
 {
-    const unsigned int id = virDomainGetID(domain);
-    if (survey->plain_ids[id % PLAIN_IDS] == id)
-        return false;
-    ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
-    if (xml == NULL || strstr(xml, "<backingStore type='network'") != NULL)
-        return true;
-    survey->plain_ids[id % PLAIN_IDS] = id;
+    virDomainStatsRecordListFree(answer->records);
+    free(answer->blockstats);
+    *answer = (struct compute_survey_answer){0};
+}
+
+/* libvirt leaves this figure out while another job holds QEMU's monitor. */
+static bool was_monitor_free(const virDomainStatsRecord *record)
+{
+    for (int i = 0; i < record->nparams; i++)
+        if (strcmp(record->params[i].field, "balloon.rss") == 0)
+            return true;
     return false;
 }
 
-static virDomainStatsRecordPtr *read_statistics(struct compute_survey *survey)
+/*
+ * Reads the counters of the disks with query-blockstats, which touches no image. For libvirt's block group,
+ * QEMU would call fstat() on each image while it holds its global lock, so a hung share would stop idle
+ * guests.
+ */
+static struct compute_survey_answer read_statistics(const struct compute_survey *survey)
 {
-    unsigned int groups = VIR_DOMAIN_STATS_STATE | VIR_DOMAIN_STATS_CPU_TOTAL | VIR_DOMAIN_STATS_BALLOON |
-                          VIR_DOMAIN_STATS_VCPU | VIR_DOMAIN_STATS_INTERFACE;
-    virDomainStatsRecordPtr *records = NULL;
+    const unsigned int groups = VIR_DOMAIN_STATS_STATE | VIR_DOMAIN_STATS_CPU_TOTAL |
+                                VIR_DOMAIN_STATS_BALLOON | VIR_DOMAIN_STATS_VCPU | VIR_DOMAIN_STATS_INTERFACE;
+    struct compute_survey_answer answer = {0};
     virDomainPtr domains[] = {virDomainLookupByName(survey->connection, survey->name), NULL};
     if (domains[0] == NULL)
-        return NULL;
-    /*
-     * For this group, libvirt sends query-named-block-nodes. QEMU 7.2 then crashes if a stream job has ended
-     * and is not yet dismissed, because the job's filter node has lost its child.
-     */
-    if (!is_streaming(survey, domains[0]))
-        groups |= VIR_DOMAIN_STATS_BLOCK;
-    int count = virDomainListGetStats(domains, groups, &records, VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT);
+        return answer;
+    if (virDomainListGetStats(domains, groups, &answer.records, VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT) <=
+            0 ||
+        (was_monitor_free(answer.records[0]) &&
+         virDomainQemuMonitorCommand(domains[0], "{\"execute\":\"query-blockstats\"}", &answer.blockstats,
+                                     VIR_DOMAIN_QEMU_MONITOR_COMMAND_DEFAULT) < 0))
+        compute_survey_answer_done(&answer);
     (void)virDomainFree(domains[0]);
-    if (count > 0)
-        return records;
-    virDomainStatsRecordListFree(records);
-    return NULL;
+    return answer;
 }
 
 static void free_survey(struct compute_survey *survey)
 {
-    virDomainStatsRecordListFree(survey->records);
+    compute_survey_answer_done(&survey->answer);
     (void)virConnectClose(survey->connection);
     (void)pthread_cond_destroy(&survey->changed);
     free(survey);
@@ -83,9 +85,9 @@ static void *survey_main(void *user)
             continue;
         }
         (void)pthread_mutex_unlock(&lock);
-        virDomainStatsRecordPtr *records = read_statistics(survey);
+        const struct compute_survey_answer answer = read_statistics(survey);
         (void)pthread_mutex_lock(&lock);
-        survey->records = records;
+        survey->answer = answer;
         survey->name[0] = '\0';
         (void)pthread_cond_broadcast(&survey->changed);
     }
@@ -128,18 +130,18 @@ static bool is_hanging(unsigned int id)
     return found;
 }
 
-virDomainStatsRecordPtr *compute_survey_read(struct compute_survey **survey_pointer, const char *uri,
-                                             virDomainPtr domain)
+struct compute_survey_answer compute_survey_read(struct compute_survey **survey_pointer, const char *uri,
+                                                 virDomainPtr domain)
 {
     if (is_hanging(virDomainGetID(domain)))
-        return NULL;
+        return (struct compute_survey_answer){0};
     if (*survey_pointer != NULL && virConnectIsAlive((*survey_pointer)->connection) != 1)
         compute_survey_close(survey_pointer);
     if (*survey_pointer == NULL)
         *survey_pointer = open_survey(uri);
     struct compute_survey *survey = *survey_pointer;
     if (survey == NULL)
-        return NULL;
+        return (struct compute_survey_answer){0};
     struct timespec end;
     (void)clock_gettime(CLOCK_MONOTONIC, &end);
     end.tv_sec += ANSWER_S;
@@ -150,8 +152,8 @@ virDomainStatsRecordPtr *compute_survey_read(struct compute_survey **survey_poin
     int expired = 0;
     while (survey->name[0] != '\0' && expired == 0)
         expired = pthread_cond_timedwait(&survey->changed, &lock, &end);
-    virDomainStatsRecordPtr *records = survey->records;
-    survey->records = NULL;
+    const struct compute_survey_answer answer = survey->answer;
+    survey->answer = (struct compute_survey_answer){0};
     if (survey->name[0] != '\0') {
         (void)pthread_detach(survey->thread);
         survey->abandoned = true;
@@ -160,7 +162,7 @@ virDomainStatsRecordPtr *compute_survey_read(struct compute_survey **survey_poin
         *survey_pointer = NULL;
     }
     (void)pthread_mutex_unlock(&lock);
-    return records;
+    return answer;
 }
 
 void compute_survey_close(struct compute_survey **survey)
@@ -174,4 +176,18 @@ void compute_survey_close(struct compute_survey **survey)
     (void)pthread_join((*survey)->thread, NULL);
     free_survey(*survey);
     *survey = NULL;
+}
+
+/* It runs virt-admin, because the library of that program cannot share a process with libvirt's. */
+void compute_survey_raise_workers(void)
+{
+    static const char *const argv[] = {
+        "virt-admin", "--connect", "libvirtd:///system", "srv-threadpool-set", "libvirtd", "--max-workers",
+        "1024",       NULL};
+    struct atl_error error = {0};
+    if (atl_process_run(&(const struct atl_process_options){.argv = argv, .timeout = 5 * ATL_SECOND}, NULL,
+                        NULL, &error) != ATL_OK)
+        atl_log(ATL_WARNING, "engine-workers",
+                "cannot raise max_workers of libvirtd, so VMs that hang may delay the others: %s",
+                error.text);
 }

@@ -23,6 +23,7 @@
 #include "pure/fnv.h"
 
 enum { START_LIMIT_S = 120, UNPACK_LIMIT_S = 3600, STOP_LIMIT_S = 60, GROW_LIMIT_S = 3600, POLL_MS = 100 };
+enum { MONITOR_PATIENCE_S = 5 };
 
 static const struct atl_fs_read_options read_start = {.truncate = true};
 
@@ -293,6 +294,26 @@ static bool wait_for_exit(int fd, atl_ns deadline, bool (*stopped)(void *), void
     }
 }
 
+/* The process may have exited already, or fd may be -1. */
+static void send_signal(int fd, int number)
+{
+    if (fd >= 0)
+        (void)syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
+}
+
+/* Waits for the monitor of a killed container. A monitor that outlasts init by some seconds is killed too. */
+static bool end_monitor(int monitor, int init)
+{
+    const atl_ns deadline = atl_clock_monotonic() + STOP_LIMIT_S * ATL_SECOND;
+    send_signal(monitor, SIGCONT);
+    if (init >= 0 && !wait_for_exit(init, deadline, NULL, NULL))
+        return false;
+    if (wait_for_exit(monitor, atl_clock_monotonic() + MONITOR_PATIENCE_S * ATL_SECOND, NULL, NULL))
+        return true;
+    send_signal(monitor, SIGKILL);
+    return wait_for_exit(monitor, deadline, NULL, NULL);
+}
+
 enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err)
 {
     struct compute_ct_run run;
@@ -301,13 +322,11 @@ enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t 
     ATL_CLOSE_AT_EXIT int monitor = process_fd(run.monitor, run.monitor_start);
     ATL_CLOSE_AT_EXIT int init = process_fd(run.init, run.init_start);
     compute_ct_thaw_images(host, vmid, &run);
-    if (init >= 0)
-        (void)syscall(SYS_pidfd_send_signal, init, SIGKILL, NULL, 0); /* may have exited already */
+    send_signal(init, SIGKILL);
     if (compute_ct_is_frozen(host, vmid)) {
         ATL_TRY(compute_ct_freeze(host, vmid, false, err)); /* frozen processes cannot exit */
     }
-    if (monitor >= 0 &&
-        !wait_for_exit(monitor, atl_clock_monotonic() + STOP_LIMIT_S * ATL_SECOND, NULL, NULL))
+    if (monitor >= 0 && !end_monitor(monitor, init))
         return atl_fail(err, ATL_E_DEADLINE, NULL, "CT %" PRIu32 " did not stop within %d s of being killed",
                         vmid, STOP_LIMIT_S);
     compute_ct_clean(host, vmid);
@@ -334,8 +353,8 @@ enum atl_code compute_ct_shutdown_wait(const struct compute_ct_host *host, uint3
     if (halt_signal == 0)
         halt_signal = detect_halt_signal(run.init);
     compute_ct_thaw_images(host, vmid, &run);
-    if (init >= 0)
-        (void)syscall(SYS_pidfd_send_signal, init, halt_signal, NULL, 0); /* may have exited already */
+    send_signal(init, halt_signal);
+    send_signal(monitor, SIGCONT); /* a stopped monitor would never report the end */
     if (compute_ct_is_frozen(host, vmid))
         ATL_TRY(compute_ct_freeze(host, vmid, false, err));
     if (monitor >= 0 && !wait_for_exit(monitor, atl_clock_monotonic() + timeout, stopped, user))

@@ -10,6 +10,7 @@
 #define COMPUTE_DRIVERS_LXC_H
 
 #include <stdatomic.h>
+#include <sys/types.h>
 
 #include "atoll/lxc/v1/helper.pb-c.h"
 #include "atoll/lxc/v1/lxc.pb-c.h"
@@ -162,7 +163,17 @@ void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
 ATL_MUST_CHECK enum atl_code compute_ct_frozen_wait(const struct compute_ct_host *host, uint32_t vmid,
                                                     struct atl_error *err);
 
+struct compute_ct_space {
+    uint64_t used_bytes;
+    uint64_t total_bytes;
+};
+/* Measures the root file system. It hangs as long as that file system does. Thread-safe. */
+bool compute_ct_space_wait(const struct compute_ct_run *run, struct compute_ct_space *ret_space);
+
 /* --- fast functions, also allowed in the loop --- */
+
+/* Returns the device of the file system that a process has mounted at `place`, or 0. */
+dev_t compute_ct_mount_device(pid_t pid, const char *place);
 
 ATL_MUST_CHECK enum atl_code compute_ct_freeze(const struct compute_ct_host *host, uint32_t vmid, bool frozen,
                                                struct atl_error *err);
@@ -200,7 +211,7 @@ struct compute_ct_usage {
     double pressure_memory_some;
     double pressure_memory_full;
 };
-/* nets: indexes of net[n]. */
+/* nets: indexes of net[n]. The figures of the disk stay 0, because they need compute_ct_space_wait(). */
 void compute_ct_usage(const struct compute_ct_host *host, uint32_t vmid, const struct compute_ct_run *run,
                       const uint32_t *nets, size_t net_count, struct compute_ct_usage *ret_use);
 

@@ -4,13 +4,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "drivers/lxc.h"
 #include "io/fs.h"
-#include "io/quota.h"
 #include "pure/text.h"
 
 /* Returns "" if the file is unreadable. That is normal: controllers are optional, and the files disappear
@@ -183,11 +181,6 @@ void compute_ct_usage(const struct compute_ct_host *host, uint32_t vmid, const s
             read_statistics(atl_arena_format(&arena, "/sys/class/net/%s/statistics/rx_bytes", veth), &arena));
         use.net_in_bytes += number_or_zero(
             read_statistics(atl_arena_format(&arena, "/sys/class/net/%s/statistics/tx_bytes", veth), &arena));
-    }
-    struct statvfs disk;
-    if (atl_quota_statvfs(atl_arena_format(&arena, "/proc/%d/root", run->init), &disk)) {
-        use.disk_total_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
-        use.disk_bytes = (uint64_t)(disk.f_blocks - disk.f_bfree) * disk.f_frsize;
     }
     struct timespec now;
     long ticks = sysconf(_SC_CLK_TCK);

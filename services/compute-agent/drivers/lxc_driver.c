@@ -61,5 +61,6 @@ const struct compute_ct_driver compute_ct_real_driver = {
     .clean = compute_ct_clean,
     .cpu_load = compute_ct_cpu_load,
     .use = compute_ct_usage,
+    .space = compute_ct_space_wait,
     .interfaces = compute_ct_interfaces,
 };

@@ -49,6 +49,8 @@ struct compute_ct_driver {
     void (*cpu_load)(const struct compute_ct_host *host, uint32_t vmid, uint32_t *load);
     void (*use)(const struct compute_ct_host *host, uint32_t vmid, const struct compute_ct_run *run,
                 const uint32_t *nets, size_t net_count, struct compute_ct_usage *ret_use);
+    /* NULL if `use` has the figures of the disk. */
+    bool (*space)(const struct compute_ct_run *run, struct compute_ct_space *ret_space);
     enum atl_code (*interfaces)(const struct compute_ct_run *run, struct atl_arena *arena,
                                 Atoll__Lxc__V1__GetInterfacesReply *reply, struct atl_error *err);
 };

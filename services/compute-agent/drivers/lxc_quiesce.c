@@ -61,6 +61,9 @@ void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
         struct stat info;
         if (strcmp(entry->d_name, "rootfs") != 0 && !atl_text_begins(entry->d_name, "mp"))
             continue;
+        ATL_FREE_AT_EXIT char *place = atl_format("%s/%" PRIu32 "/%s", host->run_dir, vmid, entry->d_name);
+        if (major(compute_ct_mount_device(run->monitor, place)) == 0)
+            continue; /* it has no device, and may be a share that hangs */
         ATL_CLOSE_AT_EXIT int fd = openat(dirfd(folder), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd >= 0 && fstat(fd, &info) == 0 && is_whole_file_system(&info))
             (void)ioctl(fd, FITHAW, 0); /* fails if it is not frozen */

@@ -4,8 +4,8 @@
  * Only a few start at once: LVM activates one volume after the other, so the last calls would miss their
  * deadline.
  *
- * The file `boot-id` has the id of the boot, and then a line with each guest that still waits. A restarted
- * agent starts only those, because a user may have stopped the others.
+ * The file `boot-id` has the id of the boot, and then a line with each guest whose task does not exist yet. A
+ * restarted agent starts only those, because a user may have stopped the others.
  */
 #include "guest/boot.h"
 
@@ -123,12 +123,6 @@ static struct boot_start *find_waiting(const struct compute_boot *boot, uint32_t
         if (boot->starts[i].vmid == vmid && boot->starts[i].is_waiting)
             return &boot->starts[i];
     return NULL;
-}
-
-static void end_wait(const struct compute_boot *boot, struct boot_start *start)
-{
-    start->is_waiting = false;
-    save_progress(boot);
 }
 
 static void boot_step(void *user);
@@ -274,8 +268,11 @@ static bool start_guest(struct compute_boot *boot, uint32_t vmid)
         return true;
     if (lacks_storage(boot, start))
         return false;
-    end_wait(boot, start);
-    boot->compute->modules[start->module]->boot_start(boot->compute->module_states[start->module], vmid);
+    const struct compute_module *module = boot->compute->modules[start->module];
+    void *state = boot->compute->module_states[start->module];
+    module->boot_start(state, vmid);
+    if (module->boot_is_preparing == NULL || !module->boot_is_preparing(state, vmid))
+        compute_boot_end_wait(boot, vmid); /* otherwise the module calls it, once the task exists */
     boot->active[boot->active_count++] = (struct active_start){*start, atl_clock_monotonic() + START_TIMEOUT};
     return true;
 }
@@ -351,11 +348,13 @@ struct compute_boot *compute_boot_open(struct compute_agent *compute)
     return boot;
 }
 
-void compute_boot_cancel(struct compute_boot *boot, uint32_t vmid)
+void compute_boot_end_wait(struct compute_boot *boot, uint32_t vmid)
 {
     struct boot_start *start = find_waiting(boot, vmid);
-    if (start != NULL)
-        end_wait(boot, start);
+    if (start == NULL)
+        return;
+    start->is_waiting = false;
+    save_progress(boot);
 }
 
 void compute_boot_close(struct compute_boot **boot_pointer)

@@ -7,8 +7,8 @@
 struct compute_boot;
 
 struct compute_boot *compute_boot_open(struct compute_agent *compute);
-/* Cancels the start of a guest that still waits for its turn. */
-void compute_boot_cancel(struct compute_boot *boot, uint32_t vmid);
+/* Takes a guest off the list of those that wait, because its task exists or because it must not start. */
+void compute_boot_end_wait(struct compute_boot *boot, uint32_t vmid);
 void compute_boot_close(struct compute_boot **boot);
 
 #endif

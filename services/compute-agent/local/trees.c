@@ -90,7 +90,7 @@ enum atl_code compute_local_trees_open(struct compute_ct_task *worker, struct co
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < plan.mount_count; i++) {
         trees->fds[i] = -1;
-        if (code == ATL_OK && (!runs || plan.mounts[i].by_liblxc))
+        if (code == ATL_OK && (!runs || plan.mounts[i].is_host_folder))
             code = compute_ct_task_mount(worker, &plan.mounts[i], &op.volumes[i], err);
     }
     if (code != ATL_OK)

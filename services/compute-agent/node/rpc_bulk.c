@@ -287,7 +287,7 @@ void compute_node_stop_all(struct compute_agent *compute, struct atl_request *re
     if (!select_for_power(selection, in->node, in->vms))
         return;
     for (size_t i = 0; i < selection->count; i++) /* the host may be shutting down soon after its boot */
-        compute_boot_cancel(compute->boot, selection->guests[i].row->vmid);
+        compute_boot_end_wait(compute->boot, selection->guests[i].row->vmid);
     pb_node_all_spec_set_force_stop(&selection->spec, !in->has_force_stop || in->force_stop);
     pb_node_all_spec_set_timeout_s(&selection->spec, in->has_timeout ? in->timeout : COMPUTE_DOWN_DEFAULT_S);
     const struct compute_startup *list = sort_by_startup(selection, is_running, &remaining);

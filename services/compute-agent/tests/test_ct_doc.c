@@ -6,7 +6,9 @@
 #include "core/ct/doc.h"
 #include "core/ct/effect.h"
 #include "core/ct/helper_spec.h"
+#include "core/ct/hotplug.h"
 #include "core/ct/stat.h"
+#include "core/ct/volume.h"
 #include "core/node/host_info.h"
 #include "pure/resolver.h"
 
@@ -460,6 +462,25 @@ static void a_restore_is_live_only_if_no_open_can_miss_its_file(void **state)
     }
 }
 
+static void no_mount_point_hides_another(void **state)
+{
+    (void)state;
+    struct given given;
+    read_text(&given, "mp0: /a,mp=/srv/db/log\nmp1: /b,mp=/srvx\nmp2: /c,mp=//srv/\nmp3: /d,mp=/srv/db\n"
+                      "[pve:pending]\nmp4: /e,mp=/opt/app\nmp5: /f,mp=/opt\nmp6: /g,mp=/srvx/y/z\n");
+    for (const Atoll__Lxc__V1__MpSlot *const *slot =
+             compute_ct_order_mounts(given.doc.now->config, &given.arena);
+         *slot != NULL; slot++)
+        atl_buf_printf(&given.text, "%" PRIu32, (*slot)->index);
+    for (const struct compute_ct_plug *plug = compute_ct_plan_hotplug(&given.doc); plug->name != NULL; plug++)
+        atl_buf_printf(&given.text, " %s", plug->name);
+    assert_string_equal(given.text.data, "2301 mp5 mp4 mp6");
+    free_fixture(&given);
+    read_text(&given, "mp0: /a,mp=/srv/db\n[pve:pending]\nmp1: /b,mp=/srv\n");
+    assert_null(compute_ct_plan_hotplug(&given.doc)->name);
+    free_fixture(&given);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -481,6 +502,7 @@ int main(void)
         cmocka_unit_test(settings_without_effect_are_named),
         cmocka_unit_test(a_restore_is_live_only_if_no_open_can_miss_its_file),
         cmocka_unit_test(node_texts_are_read),
+        cmocka_unit_test(no_mount_point_hides_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

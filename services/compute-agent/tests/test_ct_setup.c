@@ -163,6 +163,16 @@ static void only_an_unmanaged_clone_without_a_time_zone_needs_no_setup(void **st
     assert_false(is_clone_setup_empty("ostype: debian\n" ROOT));
 }
 
+static void a_clone_gets_a_new_machine_id_without_a_first_boot(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Lxc__V1__Setup setup = pb_lxc_setup();
+    pb_lxc_setup_set_is_clone(&setup, true);
+    assert_string_equal(compute_ct_setup_text(&setup, "/etc/machine-id", "0123\n", &arena), "");
+    assert_null(compute_ct_setup_text(&setup, "/etc/machine-id", "uninitialized\n", &arena));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +180,7 @@ int main(void)
         cmocka_unit_test(new_containers_of_each_distribution_are_as_recorded),
         cmocka_unit_test(a_system_is_known_by_its_id_its_relatives_or_its_release_file),
         cmocka_unit_test(only_an_unmanaged_clone_without_a_time_zone_needs_no_setup),
+        cmocka_unit_test(a_clone_gets_a_new_machine_id_without_a_first_boot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -252,7 +252,9 @@ static void an_unprivileged_container_starts_and_reports_usage(void **state)
     compute_ct_usage(&host, VMID, &now, nets, 1, &use);
     assert_in_range(use.memory_bytes, 1, 64 << 20);
     assert_true(use.cpu_ns > 0);
-    assert_in_range(use.disk_total_bytes, 20 << 20, 32 << 20);
+    struct compute_ct_space space;
+    assert_true(compute_ct_space_wait(&now, &space));
+    assert_in_range(space.total_bytes, 20 << 20, 32 << 20);
     assert_in_range(use.uptime_s, 0, 60);
 }
 
@@ -377,13 +379,13 @@ static void volume_grows_while_it_runs(void **state)
     }
     struct compute_ct_host host = probe();
     struct compute_ct_run now;
-    struct compute_ct_usage use;
+    struct compute_ct_space space;
     struct atl_error error = {0};
     run("truncate -s 64M disk.raw");
     assert_atl_ok(compute_ct_grow_wait(&host, VMID, "rootfs", image, true, &error), &error);
     assert_true(compute_ct_running(&host, VMID, &now));
-    compute_ct_usage(&host, VMID, &now, NULL, 0, &use);
-    assert_in_range(use.disk_total_bytes, 50 << 20, 64 << 20);
+    assert_true(compute_ct_space_wait(&now, &space));
+    assert_in_range(space.total_bytes, 50 << 20, 64 << 20);
 }
 
 static void shutdown_lets_busybox_power_off_and_stop_is_at_once(void **state)

@@ -7,14 +7,17 @@ static void counters_are_those_of_the_guest(void **state)
 {
     (void)state;
     static const struct compute_statistic list[] = {
-        {"balloon.current", 2, NULL},    {"balloon.maximum", 4, NULL},   {"net.count", 2, NULL},
-        {"net.0.name", 0, "tap100i0"},   {"net.0.rx.bytes", 1000, NULL}, {"net.0.tx.bytes", 10, NULL},
-        {"net.1.name", 0, "tap100i3"},   {"net.1.rx.bytes", 500, NULL},  {"block.0.name", 0, "hdc"},
-        {"block.0.rd.bytes", 512, NULL}, {"block.1.name", 0, "vdb"},     {"block.1.wr.bytes", 7, NULL},
+        {"balloon.current", 2, NULL},  {"balloon.maximum", 4, NULL},   {"net.count", 2, NULL},
+        {"net.0.name", 0, "tap100i0"}, {"net.0.rx.bytes", 1000, NULL}, {"net.0.tx.bytes", 10, NULL},
+        {"net.1.name", 0, "tap100i3"}, {"net.1.rx.bytes", 500, NULL},
     };
+    static const char blockstats[] =
+        "{\"return\":[{\"qdev\":\"ua-ide2\",\"stats\":{\"rd_bytes\":512}},"
+        "{\"qdev\":\"/machine/system.flash0\",\"stats\":{\"rd_bytes\":9}},"
+        "{\"qdev\":\"/machine/peripheral/ua-virtio1/virtio-backend\",\"stats\":{\"wr_bytes\":7}}]}";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_sample sample = {0};
-    compute_sample_read(list, ATL_COUNT(list), &arena, &sample);
+    compute_sample_read(list, ATL_COUNT(list), blockstats, &arena, &sample);
     assert_int_equal(sample.netin, 1500);
     assert_int_equal(sample.netout, 10);
     assert_int_equal(sample.diskread, 512);

@@ -5,12 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "io/thread.h"
 #include "io/wait.h"
 
-/* Jobs that wait for a guest use at most GUEST_THREADS. libvirtd has 20 workers by default. */
+/* Jobs that wait for a guest use at most GUEST_THREADS. */
 enum { POOL_THREADS = 15, GUEST_THREADS = 12, QUEUE_MAX = 256, GUEST_QUEUE_MAX = 16 };
 enum { SAMPLE_MS = 3000, RETRY_MS = 500, CLOSE_S = 5 };
 
@@ -34,6 +35,7 @@ struct compute_hypervisor {
     bool up;
     bool link_changed;
     char reason[ATL_TEXT_MAX];
+    bool is_silent;         /* only for the loop; see compute_hypervisor_note_silence() */
     atomic_uint generation; /* incremented on disconnect: older handles are stale */
 };
 
@@ -166,8 +168,10 @@ static void on_wake(void *user, unsigned int events)
     (void)pthread_mutex_unlock(&hypervisor->mutex);
     if (link_changed)
         hypervisor->options.on_link(up, reason, hypervisor->options.user);
-    if (set != NULL)
+    if (set != NULL) {
+        hypervisor->is_silent = false;
         hypervisor->options.on_sample(set->samples, set->count, hypervisor->options.user);
+    }
     set_free(set);
 }
 
@@ -178,6 +182,7 @@ static void on_job_done(struct atl_pool_job *pool_job)
         job->drop(job);
         return;
     }
+    job->hypervisor->is_silent = job->hypervisor->is_silent && job->code != ATL_OK;
     on_wake(job->hypervisor, 0); /* an older sample must not replace the job's result */
     job->done(job);
 }
@@ -212,13 +217,17 @@ void compute_hypervisor_close(struct compute_hypervisor **hypervisor_pointer)
         return;
     atomic_store(&hypervisor->stopping, true);
     (void)eventfd_write(hypervisor->stop_fd, 1); /* the counter is 0, so this cannot fail */
-    (void)pthread_join(hypervisor->watcher, NULL);
-    (void)close(hypervisor->stop_fd);
-    bool joined = atl_pool_free(&hypervisor->pool);
+    struct timespec end;
+    (void)clock_gettime(CLOCK_REALTIME, &end);
+    end.tv_sec += CLOSE_S;
+    const bool has_watcher_ended = pthread_timedjoin_np(hypervisor->watcher, NULL, &end) == 0;
+    const bool joined = atl_pool_free(&hypervisor->pool) && has_watcher_ended;
     atl_watch_free(hypervisor->watch);
     *hypervisor_pointer = NULL;
     if (!joined)
-        return; /* a thread waits for a hung QEMU and still uses the object; the process is about to exit */
+        return; /* a thread waits for QEMU or libvirtd and still uses the object; the process is about to exit
+                 */
+    (void)close(hypervisor->stop_fd);
     (void)close(hypervisor->wake);
     set_free(hypervisor->latest);
     (void)pthread_mutex_destroy(&hypervisor->mutex);
@@ -235,4 +244,14 @@ enum atl_code compute_hypervisor_call(struct compute_hypervisor *hypervisor, str
     if (atl_pool_add(hypervisor->pool, &job->pool_job, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "too many concurrent requests to guests; try again");
     return ATL_OK;
+}
+
+void compute_hypervisor_note_silence(struct compute_hypervisor *hypervisor)
+{
+    hypervisor->is_silent = true;
+}
+
+bool compute_hypervisor_is_silent(const struct compute_hypervisor *hypervisor)
+{
+    return hypervisor->is_silent;
 }

@@ -46,4 +46,8 @@ struct compute_job {
 ATL_MUST_CHECK enum atl_code compute_hypervisor_call(struct compute_hypervisor *hypervisor,
                                                      struct compute_job *job, struct atl_error *err);
 
+/* Records that a call which needs no guest is overdue. The next sample or successful job ends the silence. */
+void compute_hypervisor_note_silence(struct compute_hypervisor *hypervisor);
+bool compute_hypervisor_is_silent(const struct compute_hypervisor *hypervisor);
+
 #endif

@@ -1,15 +1,20 @@
 /*
  * Refreshes a guest's state for methods that must not lag behind a task that has just ended. A thread queries
- * the hypervisor; if the state differs from the last sample, it samples all guests again.
+ * the hypervisor; if the state differs from the last sample, it samples all guests again. A request waits
+ * only briefly for that thread, and then gets the last sample.
  */
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "vm/vm.h"
 
+static const atl_ns state_within = 2 * ATL_SECOND;
+static const atl_ns sample_within = 8 * ATL_SECOND; /* each QEMU that has begun to hang costs 3 s */
+
 struct refresh_op {
     struct compute_job job; /* must be first: callbacks cast the job */
     struct compute_vm_module *qemu;
-    struct atl_request *request;
+    struct atl_request *request;   /* NULL once `then` has it */
     const ProtobufCMessage *input; /* lives as long as the request */
     atl_handler_fn *then;
     uint32_t vmid;
@@ -19,6 +24,7 @@ struct refresh_op {
     struct compute_sample *samples;
     size_t count;
     bool sampled;
+    atomic_bool has_state; /* the hypervisor has answered the first call */
 };
 
 static void run_refresh(struct compute_job *job, const struct compute_driver *driver, void *self)
@@ -26,6 +32,7 @@ static void run_refresh(struct compute_job *job, const struct compute_driver *dr
     struct refresh_op *refresh_op = (struct refresh_op *)job;
     enum compute_state state = refresh_op->cached_state;
     job->code = driver->state(self, refresh_op->vmid, &state, &job->error);
+    refresh_op->has_state = true;
     if (job->code != ATL_OK || (state == refresh_op->cached_state && !refresh_op->incomplete))
         return;
     job->code =
@@ -39,12 +46,37 @@ static void free_refresh(struct refresh_op *refresh_op)
     free(refresh_op);
 }
 
+static void continue_request(struct refresh_op *refresh_op)
+{
+    struct atl_request *request = ATL_STEAL(refresh_op->request);
+    atl_request_hold(request, 0, NULL, NULL);
+    refresh_op->then(request, refresh_op->input, refresh_op->qemu);
+}
+
+static void on_sample_overdue(ATL_UNUSED struct atl_request *request, ATL_UNUSED bool cancelled, void *user)
+{
+    continue_request(user);
+}
+
+static void on_state_overdue(struct atl_request *request, bool cancelled, void *user)
+{
+    struct refresh_op *refresh_op = user;
+    if (!cancelled && refresh_op->has_state) {
+        atl_request_hold(request, sample_within, on_sample_overdue, refresh_op);
+        return;
+    }
+    if (!cancelled)
+        compute_hypervisor_note_silence(refresh_op->qemu->hypervisor);
+    continue_request(refresh_op);
+}
+
 static void on_refreshed(struct compute_job *job)
 {
     struct refresh_op *refresh_op = (struct refresh_op *)job;
     if (refresh_op->sampled)
         compute_vm_store_samples(refresh_op->samples, refresh_op->count, refresh_op->qemu);
-    refresh_op->then(refresh_op->request, refresh_op->input, refresh_op->qemu); /* also after an error */
+    if (refresh_op->request != NULL)
+        continue_request(refresh_op); /* also after an error */
     free_refresh(refresh_op);
 }
 
@@ -68,9 +100,12 @@ void compute_vm_refresh_state(struct compute_vm_module *qemu, struct atl_request
     refresh_op->cached_state = compute_vm_state(qemu, vmid);
     const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
     refresh_op->incomplete = vm != NULL && vm->sample.memhost == 0 && !vm->sample.unresponsive;
-    if (qemu->up && compute_guest_file(qemu->compute, &compute_vm_kind, vmid) != NULL &&
-        compute_hypervisor_call(qemu->hypervisor, &refresh_op->job, NULL) == ATL_OK)
+    if (qemu->up && !compute_hypervisor_is_silent(qemu->hypervisor) &&
+        compute_guest_file(qemu->compute, &compute_vm_kind, vmid) != NULL &&
+        compute_hypervisor_call(qemu->hypervisor, &refresh_op->job, NULL) == ATL_OK) {
+        atl_request_hold(request, state_within, on_state_overdue, refresh_op);
         return;
+    }
     free_refresh(refresh_op);
     then(request, input, qemu);
 }

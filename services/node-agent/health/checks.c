@@ -188,13 +188,15 @@ static enum atl_code check_paused_guests(struct atl_oneshot *call, struct node_c
     ATL_TRY(node_read_resources(call, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = guests->entry[i];
-        if (!atl_text_is(row->node, call->node) || !atl_text_is(row->status, "io-error"))
+        const bool is_silent = atl_text_is(row->qmpstatus, "not-responding");
+        if (!atl_text_is(row->node, call->node) || !(is_silent || atl_text_is(row->status, "io-error")))
             continue;
         const char *vmid = atl_arena_format(call->arena, "%" PRIu32, row->vmid);
-        node_add_finding(&checks->own, &(struct node_finding){.check = &node_guest_paused,
-                                                              .subject = vmid,
-                                                              .words = {vmid, row->name ?: vmid},
-                                                              .is_error = true});
+        node_add_finding(&checks->own,
+                         &(struct node_finding){.check = is_silent ? &node_guest_silent : &node_guest_paused,
+                                                .subject = vmid,
+                                                .words = {vmid, row->name ?: vmid},
+                                                .is_error = true});
     }
     return ATL_OK;
 }
@@ -304,6 +306,8 @@ static enum atl_code check_services(struct atl_oneshot *call, struct node_checks
         const Atoll__Node__V1__Service *row = services->entry[i];
         bool is_off = node_is_own_service(row->service) && strcmp(row->active_state, "active") != 0 &&
                       strcmp(row->active_state, "unknown") != 0 && strcmp(row->unit_state, "not-found") != 0;
+        if (is_off)
+            atl_list_add(&checks->stopped_services, row->service, call->arena);
         if (row->alias_of == NULL && (is_off || strcmp(row->active_state, "failed") == 0))
             node_add_finding(&checks->own, &(struct node_finding){.check = &node_service_down,
                                                                   .subject = row->service,
@@ -365,14 +369,24 @@ static enum atl_code check_firewall(struct atl_oneshot *call, struct node_checks
     return ATL_OK;
 }
 
-/* The warning about a service that is down stands for the checks that need it. */
+/* The warning about a service that is down or silent stands for the checks that need it. */
 static bool is_explained(const struct node_checks *checks, const struct atl_error *error)
 {
+    if (checks->has_silent_agent && error->code == ATL_E_DEADLINE)
+        return true;
     for (size_t i = 0; error->code == ATL_E_UNAVAILABLE && i < checks->own.count; i++)
         if (atl_text_is(checks->own.items[i]->code, node_service_down.code) &&
             node_is_own_service(checks->own.items[i]->values[0]))
             return true;
     return false;
+}
+
+/* Each call to a silent agent uses up its deadline, so the later checks must give way to the answer. */
+static enum atl_code check_time_left(const struct node_checks *checks, atl_ns began, struct atl_error *err)
+{
+    if (!checks->has_silent_agent || atl_clock_monotonic() - began < 20 * ATL_SECOND)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_DEADLINE, NULL, "a silent service has used up the time for the checks");
 }
 
 struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
@@ -384,6 +398,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         enum atl_code (*run)(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err);
     } all[] = {
         {.kind = "service", .run = check_services},
+        {.kind = "silence", .run = node_check_silence},
         {.kind = "quorum", .run = check_cluster},
         {.kind = "storage", .run = check_storages},
         {.kind = "guest", .run = check_paused_guests},
@@ -407,6 +422,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {.kind = "package", .run = node_check_packages, .is_costly = true},
         {.kind = "updates", .run = check_updates, .is_costly = true},
     };
+    const atl_ns began = atl_clock_monotonic();
     int64_t now = atl_clock_wall_seconds();
     struct node_checks checks = {.own = {.arena = call->arena, .node = call->node, .now = now},
                                  .cluster = {.arena = call->arena, .now = now},
@@ -414,7 +430,8 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
     for (size_t i = 0; i < ATL_COUNT(all); i++) {
         struct atl_error error = {0};
         bool is_due = is_thorough || !all[i].is_costly;
-        if (is_due && all[i].run(call, &checks, &error) == ATL_OK)
+        if (is_due && check_time_left(&checks, began, &error) == ATL_OK &&
+            all[i].run(call, &checks, &error) == ATL_OK)
             continue;
         atl_list_add(&checks.own.unknown, all[i].kind, call->arena);
         if (!is_due) {

@@ -7,6 +7,30 @@
 #include "core/warnings.h"
 #include "program/host.h"
 
+static const struct node_check node_guest_silent = {
+    .code = "guest-silent",
+    .kind = "guest",
+    .must_last = true,
+    .text = "The QEMU process of VM {1} ({2}) of node {node} does not answer.",
+    .remedy = "Check the storages of its disks. If they work, stop the VM and start it again.",
+};
+
+static const struct node_check node_service_silent = {
+    .code = "service-silent",
+    .kind = "silence",
+    .must_last = true,
+    .text = "Service {1} of node {node} runs, but does not answer.",
+    .remedy = "Look for the cause in the journal, and restart the service.",
+};
+
+static const struct node_check node_monitor_silent = {
+    .code = "monitor-silent",
+    .kind = "silence",
+    .must_last = true,
+    .text = "The monitor process of container {1} of node {node} is stopped.",
+    .remedy = "Stop the container, and start it again.",
+};
+
 struct node_checks {
     struct node_findings own;
     struct node_findings cluster;
@@ -16,6 +40,8 @@ struct node_checks {
     struct atl_list unchecked; /* "KIND: REASON" for each check that could not run */
     struct node_guests guests; /* after node_read_guests() */
     bool has_guests;
+    struct atl_list stopped_services;
+    bool has_silent_agent;
 };
 
 struct node_sections {
@@ -52,6 +78,8 @@ ATL_MUST_CHECK enum atl_code node_read_guests(struct atl_oneshot *call, struct n
 ATL_MUST_CHECK enum atl_code node_read_sections(struct atl_oneshot *call, const char *path,
                                                 struct node_sections *ret_sections, struct atl_error *err);
 
+ATL_MUST_CHECK enum atl_code node_check_silence(struct atl_oneshot *call, struct node_checks *checks,
+                                                struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_stores(struct atl_oneshot *call, struct node_checks *checks,
                                                struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_watchdog(struct atl_oneshot *call, struct node_checks *checks,

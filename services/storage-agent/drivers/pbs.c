@@ -12,6 +12,7 @@
 #include "pure/fnv.h"
 
 enum { DEFAULT_PORT = 8007, CALL_MS = 25000, USAGE_MS = 3000, USAGE_FRESH_S = 5, FAILURE_FRESH_S = 25 };
+enum { HANGS_OF_SILENCE = 2 }; /* a busy server may miss one deadline */
 
 static struct atl_pbs_repository repository_of(const struct storage_definition *storage)
 {
@@ -71,6 +72,7 @@ enum atl_code pbs_connect(const struct storage_definition *storage, const char *
 struct known_usage {
     uint64_t settings; /* a hash */
     time_t fresh_until;
+    unsigned int hangs; /* the calls in a row that got no answer */
     enum atl_code code;
     struct atl_error error;
     struct storage_usage usage;
@@ -135,10 +137,29 @@ static void ask_usage(struct atl_pbs_repository *repository, struct known_usage 
                                            .avail_bytes = status.available_bytes,
                                            .answered_at = atl_clock_monotonic()};
     bool has_hung = result->code != ATL_OK && now_s() - start > 1;
-    result->fresh_until = now_s() + (has_hung ? FAILURE_FRESH_S : USAGE_FRESH_S);
     (void)pthread_mutex_lock(&known_lock);
-    *find_slot(result->settings) = *result;
+    struct known_usage *slot = find_slot(result->settings);
+    result->hangs = has_hung ? 1 + (slot->settings == result->settings ? slot->hangs : 0) : 0;
+    result->fresh_until = now_s() + (result->hangs >= HANGS_OF_SILENCE ? FAILURE_FRESH_S : USAGE_FRESH_S);
+    *slot = *result;
     (void)pthread_mutex_unlock(&known_lock);
+}
+
+/* Fails at once for a server that is known to be silent. The next answer to ask_usage() ends that. */
+static enum atl_code check_not_silent(const struct storage_definition *storage, struct atl_error *err)
+{
+    struct atl_pbs_repository repository = repository_of(storage);
+    ATL_TRY(pbs_activate(storage, err));
+    struct known_usage result = {.settings = hash_of(&repository)};
+    (void)pthread_mutex_lock(&known_lock);
+    const struct known_usage *slot = find_slot(result.settings);
+    const bool has_hung = slot->settings == result.settings && slot->hangs > 0;
+    (void)pthread_mutex_unlock(&known_lock);
+    if (has_hung && (!recall_usage(&result) || result.hangs < HANGS_OF_SILENCE))
+        ask_usage(&repository, &result);
+    if (result.hangs < HANGS_OF_SILENCE)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: %s", storage->id, result.error.text);
 }
 
 static enum atl_code pbs_read_usage(const struct storage_definition *storage, struct storage_usage *ret_usage,
@@ -208,6 +229,7 @@ static enum atl_code pbs_list(const struct storage_definition *storage, enum sto
         !storage_supports_content(storage, STORAGE_BACKUP))
         return ATL_OK;
     const char *id = vmid != 0 ? atl_arena_format(&arena, "%" PRIu32, vmid) : NULL;
+    ATL_TRY(check_not_silent(storage, err));
     ATL_TRY(pbs_connect(storage, NULL, &client, err));
     ATL_TRY(explain(storage, atl_pbs_list_snapshots(client, NULL, id, &arena, &found, &count, err), err));
     for (size_t i = 0; i < count; i++) {

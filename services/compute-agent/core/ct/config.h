@@ -43,8 +43,8 @@ struct compute_ct_mount {
     const char *options; /* "noatime;nodev", or NULL */
     const char *uid_map; /* see compute_ct_mount_map(); NULL: the ids are not mapped */
     const char *gid_map;
-    bool bind;      /* `volume` is a path of the host */
-    bool by_liblxc; /* liblxc mounts it directly; the start helper mounts all others */
+    bool bind;           /* `volume` is a path of the host */
+    bool is_host_folder; /* a mount point that shows a folder of the host */
     bool ro;
     bool quota;
     bool keepattrs;
@@ -53,9 +53,9 @@ struct compute_ct_mount {
 struct compute_ct_plan {
     struct compute_ct_item *items; /* in the order in which liblxc must read them */
     size_t count;
-    struct compute_ct_mount *mounts; /* rootfs first */
+    struct compute_ct_mount *mounts; /* rootfs first, and each before those below it */
     size_t mount_count;
-    Atoll__Lxc__V1__Mount **binds; /* the mounts with by_liblxc */
+    Atoll__Lxc__V1__Mount **binds; /* the mounts with is_host_folder */
     size_t bind_count;
     const char *seccomp; /* text of the file RUN_DIR/seccomp that the items name */
     bool unprivileged;

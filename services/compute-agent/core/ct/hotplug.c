@@ -37,11 +37,20 @@ static bool has_dhcp_client(const Atoll__Lxc__V1__Net *net)
             (net->ip6 != NULL && strcmp(net->ip6, "dhcp") == 0));
 }
 
+static bool would_hide_mount(const Atoll__Lxc__V1__Config *now, const Atoll__Lxc__V1__Mp *mp)
+{
+    for (size_t i = 0; i < now->n_mp; i++)
+        if (compute_ct_mount_covers(mp, now->mp[i]->value))
+            return true;
+    return false;
+}
+
 /* Only a start locks the flags of a volume against the guest, and passes the device for a quota. */
 static bool can_mount(const Atoll__Lxc__V1__Config *now, const Atoll__Lxc__V1__MpSlot *slot)
 {
     const Atoll__Lxc__V1__Mp *mp = slot->value;
-    if (mp == NULL || mp->volume == NULL || mp->quota || has_mount(now, slot->index, mp->volume))
+    if (mp == NULL || mp->volume == NULL || mp->quota || has_mount(now, slot->index, mp->volume) ||
+        would_hide_mount(now, mp))
         return false;
     return compute_ct_volume_kind(mp->volume) == COMPUTE_CT_HOST_PATH ||
            (!mp->ro && mp->mountoptions == NULL);
@@ -67,10 +76,13 @@ const struct compute_ct_plug *compute_ct_plan_hotplug(const struct compute_ct_do
                 plugs[count++] = plug;
         }
     }
-    for (size_t i = 0; pending != NULL && i < pending->n_mp; i++)
-        if (can_mount(now, pending->mp[i]))
-            plugs[count++].name = atl_arena_format(doc->arena, "mp%" PRIu32, pending->mp[i]->index);
-    if (pending != NULL && pending->hostname != NULL)
+    if (pending == NULL)
+        return plugs;
+    for (const Atoll__Lxc__V1__MpSlot *const *slot = compute_ct_order_mounts(pending, doc->arena);
+         *slot != NULL; slot++)
+        if (can_mount(now, *slot))
+            plugs[count++].name = atl_arena_format(doc->arena, "mp%" PRIu32, (*slot)->index);
+    if (pending->hostname != NULL)
         plugs[count].name = "hostname";
     return plugs;
 }

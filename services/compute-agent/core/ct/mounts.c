@@ -39,7 +39,7 @@ static enum atl_code add_mount(struct compute_ct_build *build, struct compute_ct
         return atl_fail(build->err, ATL_E_INVALID, mount->slot, "%s: not possible for a folder of the host",
                         mount->quota ? "quota" : "keepattrs");
     ATL_TRY(map_ids(build, mount, idmap));
-    mount->by_liblxc = is_folder && plan->mount_count > 0 && mount->uid_map == NULL;
+    mount->is_host_folder = is_folder && plan->mount_count > 0;
     ATL_APPEND(build->arena, plan->mounts, plan->mount_count, &build->mount_capacity, *mount);
     return ATL_OK;
 }
@@ -75,17 +75,6 @@ static enum atl_code check_target(struct compute_ct_build *build, const char *fi
                             ATL_CODED("mount-path-used", "mp: '%s' is already used by %s"), target,
                             build->plan.mounts[i].slot);
     return ATL_OK;
-}
-
-/* Mount options for a folder of the host. discard and lazytime belong to the host's own mount. */
-static const char *bind_flags(const char *options, struct atl_arena *arena)
-{
-    static const char *const known[] = {"noatime", "nodev", "noexec", "nosuid"};
-    const char *flags = "rbind";
-    for (size_t i = 0; options != NULL && i < ATL_COUNT(known); i++)
-        if (strstr(options, known[i]) != NULL)
-            flags = atl_arena_format(arena, "%s,%s", flags, known[i]);
-    return flags;
 }
 
 /* Mounting an image twice corrupts its file system, unless both mounts are read-only. */
@@ -128,14 +117,11 @@ static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, cons
                                      .keepattrs = mp->keepattrs};
     ATL_TRY(add_mount(build, &mount, mp->idmap));
     atl_assert(target != NULL);
-    const char *source =
-        mount.by_liblxc ? volume : atl_arena_format(build->arena, "%s/%s", build->host_info->run_dir, slot);
+    const char *source = atl_arena_format(build->arena, "%s/%s", build->host_info->run_dir, slot);
     compute_ct_add(build, "lxc.mount.entry",
-                   atl_arena_format(build->arena, "%s %s none %s,create=dir%s 0 0",
+                   atl_arena_format(build->arena, "%s %s none bind,create=dir%s 0 0",
                                     compute_ct_escape_path(build->arena, source),
-                                    compute_ct_escape_path(build->arena, target + 1),
-                                    mount.by_liblxc ? bind_flags(mp->mountoptions, build->arena) : "bind",
-                                    mount.ro ? ",ro" : ""));
+                                    compute_ct_escape_path(build->arena, target + 1), mount.ro ? ",ro" : ""));
     return ATL_OK;
 }
 
@@ -153,15 +139,13 @@ enum atl_code compute_ct_build_mounts(struct compute_ct_build *build)
     compute_ct_addf(build, "lxc.rootfs.path", "dir:%s/rootfs", build->host_info->run_dir);
     if (root.ro)
         compute_ct_add(build, "lxc.rootfs.options", "ro");
-    for (size_t i = 0; code == ATL_OK && i < build->config->n_mp; i++) {
-        const Atoll__Lxc__V1__MpSlot *slot = build->config->mp[i];
-        if (slot->value != NULL)
-            code = add_mp(build, slot->index, slot->value);
-    }
+    for (const Atoll__Lxc__V1__MpSlot *const *slot = compute_ct_order_mounts(build->config, build->arena);
+         code == ATL_OK && *slot != NULL; slot++)
+        code = add_mp(build, (*slot)->index, (*slot)->value);
     struct compute_ct_plan *plan = &build->plan;
     plan->binds = atl_arena_array(build->arena, Atoll__Lxc__V1__Mount *, plan->mount_count + 1);
     for (size_t i = 0; i < plan->mount_count; i++)
-        if (plan->mounts[i].by_liblxc)
+        if (plan->mounts[i].is_host_folder)
             plan->binds[plan->bind_count++] = compute_ct_mount_build(&plan->mounts[i], build->arena);
     return code;
 }

@@ -229,6 +229,15 @@ bool compute_ct_setup_is_empty(const Atoll__Lxc__V1__Setup *setup, struct atl_ar
     return !is_managed(setup) && setup->timezone == NULL && compute_ct_setup_files(setup, arena, files) == 0;
 }
 
+/*
+ * systemd makes a new id for both texts. "uninitialized" also means a first boot, which enables all services
+ * that the presets allow. So a clone has one only if its source is still waiting for its own.
+ */
+static const char *machine_id_text(const Atoll__Lxc__V1__Setup *setup, const char *old)
+{
+    return setup->is_clone && !atl_text_begins(old ?: "", "uninitialized") ? "" : "uninitialized\n";
+}
+
 static const char *text_if_changed(const char *old, const char *text)
 {
     return text == NULL || (old != NULL && strcmp(old, text) == 0) ? NULL : text;
@@ -248,7 +257,7 @@ const char *compute_ct_setup_text(const Atoll__Lxc__V1__Setup *setup, const char
     if (strcmp(path, TARGET_FOLDER "/atoll.conf") == 0)
         return text_if_changed(old, target_text);
     if (strcmp(path, "/etc/machine-id") == 0)
-        return text_if_changed(old, "uninitialized\n"); /* systemd then generates a new id */
+        return text_if_changed(old, machine_id_text(setup, old));
     if (strcmp(path, "/etc/shadow") == 0)
         return text_if_changed(old, shadow_text(setup, old, arena));
     if (strcmp(path, "/etc/passwd") == 0)

@@ -170,3 +170,42 @@ void compute_mac_text(const char *prefix, const uint8_t random[6], char ret_mac[
     (void)snprintf(ret_mac, COMPUTE_MAC_TEXT, "%02X:%02X:%02X:%02X:%02X:%02X", bytes[0], bytes[1], bytes[2],
                    bytes[3], bytes[4], bytes[5]);
 }
+
+/* Compares folder by folder, because a path as the user wrote it may have more slashes. */
+bool compute_ct_mount_covers(const Atoll__Lxc__V1__Mp *outer, const Atoll__Lxc__V1__Mp *inner)
+{
+    if (outer == NULL || inner == NULL || outer->mp == NULL || inner->mp == NULL)
+        return false;
+    for (const char *above = outer->mp, *below = inner->mp;;) {
+        above += strspn(above, "/");
+        below += strspn(below, "/");
+        const size_t length = strcspn(above, "/");
+        if (length == 0)
+            return *below != '\0';
+        if (strcspn(below, "/") != length || strncmp(above, below, length) != 0)
+            return false;
+        above += length;
+        below += length;
+    }
+}
+
+const Atoll__Lxc__V1__MpSlot *const *compute_ct_order_mounts(const Atoll__Lxc__V1__Config *config,
+                                                             struct atl_arena *arena)
+{
+    const Atoll__Lxc__V1__MpSlot **order =
+        atl_arena_array(arena, const Atoll__Lxc__V1__MpSlot *, config->n_mp + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < config->n_mp; i++) {
+        const Atoll__Lxc__V1__MpSlot *slot = config->mp[i];
+        size_t at = 0;
+        if (slot->value == NULL)
+            continue;
+        while (at < count && !compute_ct_mount_covers(slot->value, order[at]->value))
+            at++;
+        for (size_t k = count++; k > at; k--)
+            order[k] = order[k - 1];
+        order[at] = slot;
+    }
+    order[count] = NULL;
+    return order;
+}

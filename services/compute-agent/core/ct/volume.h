@@ -2,6 +2,7 @@
 #ifndef COMPUTE_CORE_CT_VOLUME_H
 #define COMPUTE_CORE_CT_VOLUME_H
 
+#include "atoll/lxc/v1/lxc.pb-c.h"
 #include "pure/arena.h"
 #include "pure/error.h"
 
@@ -47,6 +48,11 @@ ATL_MUST_CHECK enum atl_code compute_ct_resize_bytes(const char *text, uint64_t 
 bool compute_ct_path_is_clean(const char *path);
 /* Returns the path with a slash in front, none at the end, and no repeated ones. */
 char *compute_ct_path_tidy(const char *path, struct atl_arena *arena);
+/* True if `inner` lies below `outer`, so that a later mount of `outer` would hide it. Each may be NULL. */
+bool compute_ct_mount_covers(const Atoll__Lxc__V1__Mp *outer, const Atoll__Lxc__V1__Mp *inner);
+/* Returns the mount points by their numbers, but each before those that it covers. NULL ends the list. */
+const Atoll__Lxc__V1__MpSlot *const *compute_ct_order_mounts(const Atoll__Lxc__V1__Config *config,
+                                                             struct atl_arena *arena);
 
 enum { COMPUTE_MAC_TEXT = 18 };
 /* Generates "BC:24:11:xx:xx:xx" from random bytes. A prefix of up to three bytes replaces the default. */

@@ -7,6 +7,7 @@
 #include "core/vm/domxml.h"
 #include "pure/buf.h"
 #include "pure/codec.h"
+#include "pure/json_read.h"
 #include "pure/json_write.h"
 #include "pure/text.h"
 
@@ -24,11 +25,11 @@ static const struct counter net_counters[COMPUTE_COUNTERS] = {
     [BYTES_OUT] = {"tx.bytes", "netout", 1},
 };
 
+/* QEMU's query-blockstats has the names of the API. */
 static const struct counter disk_counters[COMPUTE_COUNTERS] = {
-    [BYTES_IN] = {"rd.bytes", "rd_bytes", 1}, [BYTES_OUT] = {"wr.bytes", "wr_bytes", 1},
-    {"rd.reqs", "rd_operations", 1},          {"wr.reqs", "wr_operations", 1},
-    {"fl.reqs", "flush_operations", 1},       {"rd.times", "rd_total_time_ns", 1},
-    {"wr.times", "wr_total_time_ns", 1},      {"fl.times", "flush_total_time_ns", 1},
+    [BYTES_IN] = {.key = "rd_bytes"}, [BYTES_OUT] = {.key = "wr_bytes"}, {.key = "rd_operations"},
+    {.key = "wr_operations"},         {.key = "flush_operations"},       {.key = "rd_total_time_ns"},
+    {.key = "wr_total_time_ns"},      {.key = "flush_total_time_ns"},
 };
 
 static const struct counter balloon_counters[COMPUTE_COUNTERS] = {
@@ -69,7 +70,7 @@ static void read_guest(const char *field, uint64_t number, struct compute_sample
 /* "rx.bytes" of "net.0.rx.bytes"; NULL when the field does not belong to a device. */
 static const char *device_field(const char *field)
 {
-    if (!atl_text_begins(field, "net.") && !atl_text_begins(field, "block."))
+    if (!atl_text_begins(field, "net."))
         return NULL;
     const char *dot = strchr(field + strcspn(field, ".") + 1, '.');
     return dot != NULL ? dot + 1 : NULL;
@@ -86,8 +87,37 @@ static void sum_counters(struct compute_sample *sample)
         sample->mem = sample->balloon - sample->free_mem;
 }
 
-void compute_sample_read(const struct compute_statistic *list, size_t count, struct atl_arena *arena,
-                         struct compute_sample *sample)
+static struct compute_device *add_device(struct compute_sample *sample, size_t *capacity, const char *name,
+                                         struct atl_arena *arena)
+{
+    sample->devices =
+        atl_arena_grow(arena, sample->devices, sample->device_count, capacity, sizeof *sample->devices);
+    struct compute_device *device = &sample->devices[sample->device_count++];
+    *device = (struct compute_device){0};
+    (void)atl_copy(device->name, sizeof device->name, name);
+    return device;
+}
+
+/* The device of a drive is "ua-scsi0", or "/machine/peripheral/ua-virtio0/virtio-backend". */
+static void read_disks(const char *blockstats, size_t *capacity, struct atl_arena *arena,
+                       struct compute_sample *sample)
+{
+    ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(blockstats, strlen(blockstats));
+    json_object *disk = NULL;
+    for (size_t i = 0; (disk = atl_json_item(answer, "return", i)) != NULL; i++) {
+        const char *alias = strstr(atl_json_text(disk, "qdev"), "ua-");
+        if (alias == NULL)
+            continue; /* the firmware */
+        const char *name = atl_arena_strndup(arena, alias + 3, strcspn(alias + 3, "/"));
+        struct compute_device *device = add_device(sample, capacity, name, arena);
+        for (size_t k = 0; k < COMPUTE_COUNTERS; k++)
+            device->counters[k] =
+                (uint64_t)atl_json_number(atl_json_get(disk, "stats"), disk_counters[k].key);
+    }
+}
+
+void compute_sample_read(const struct compute_statistic *list, size_t count, const char *blockstats,
+                         struct atl_arena *arena, struct compute_sample *sample)
 {
     struct compute_device *device = NULL;
     size_t capacity = 0;
@@ -96,16 +126,14 @@ void compute_sample_read(const struct compute_statistic *list, size_t count, str
         if (field == NULL) {
             read_guest(list[i].field, list[i].number, sample);
         } else if (strcmp(field, "name") == 0 && list[i].text != NULL) {
-            sample->devices =
-                atl_arena_grow(arena, sample->devices, sample->device_count, &capacity, sizeof *device);
-            device = &sample->devices[sample->device_count++];
-            *device = (struct compute_device){.is_net = atl_text_begins(list[i].field, "net.")};
-            (void)atl_copy(device->name, sizeof device->name, list[i].text);
+            device = add_device(sample, &capacity, list[i].text, arena);
+            device->is_net = true;
         } else if (device != NULL) {
-            counter_set(device->is_net ? net_counters : disk_counters, field, list[i].number,
-                        device->counters);
+            counter_set(net_counters, field, list[i].number, device->counters);
         }
     }
+    if (blockstats != NULL)
+        read_disks(blockstats, &capacity, arena, sample);
     sum_counters(sample);
 }
 
@@ -183,10 +211,9 @@ static char *devices_json(const struct compute_sample *sample, bool nets, struct
         const struct compute_device *device = &sample->devices[i];
         if (device->is_net != nets)
             continue;
-        const char *name = nets ? device->name : drive_name(device->name, arena);
         if (out.length > 1)
             atl_buf_char(&out, ',');
-        atl_json_string(&out, name, strlen(name));
+        atl_json_string(&out, device->name, strlen(device->name));
         atl_buf_text(&out, ":{");
         counters_json(nets ? net_counters : disk_counters, device->counters, &out);
         atl_buf_char(&out, '}');

@@ -24,7 +24,7 @@ enum { COMPUTE_COUNTERS = 8 };
 
 /* The counters of one disk or network card. */
 struct compute_device {
-    char name[16]; /* "sda", "tap100i0" */
+    char name[16]; /* "scsi0", "tap100i0" */
     bool is_net;
     uint64_t counters[COMPUTE_COUNTERS];
 };
@@ -65,10 +65,12 @@ struct compute_statistic {
     const char *text; /* NULL for a number */
 };
 
-/* Fills the counters of a zeroed sample. The name of a device precedes its counters. The devices live in the
- * arena. */
-void compute_sample_read(const struct compute_statistic *list, size_t count, struct atl_arena *arena,
-                         struct compute_sample *sample);
+/*
+ * Fills the counters of a zeroed sample. In the list, the name of an interface precedes its counters.
+ * blockstats is QEMU's answer to query-blockstats, or NULL. The devices live in the arena.
+ */
+void compute_sample_read(const struct compute_statistic *list, size_t count, const char *blockstats,
+                         struct atl_arena *arena, struct compute_sample *sample);
 
 bool compute_sample_has_balloon_driver(const struct compute_sample *sample);
 uint64_t compute_sample_uptime_s(const struct compute_sample *sample, int64_t boot_clock_ms);

@@ -113,15 +113,26 @@ static enum atl_code mount_image(const Atoll__Lxc__V1__Mount *mount_, const char
     return atl_fail(err, ATL_E_IO, NULL, "cannot mount the volume '%s': %s", mount_->source, strerror(why));
 }
 
+/*
+ * Shows only the folder's own file system: none that is mounted below it, now or later. The flags are added
+ * to those of the host's mount, so a folder never gets more rights than it has there.
+ */
 static enum atl_code mount_folder(const Atoll__Lxc__V1__Mount *mount_, const char *target,
                                   struct atl_error *err)
 {
     char data[32];
     unsigned long flags = mount_flags(mount_, data, sizeof data);
+    struct mount_attr attributes = {.attr_set = (flags & MS_RDONLY ? MOUNT_ATTR_RDONLY : 0) |
+                                                (flags & MS_NOSUID ? MOUNT_ATTR_NOSUID : 0) |
+                                                (flags & MS_NODEV ? MOUNT_ATTR_NODEV : 0) |
+                                                (flags & MS_NOEXEC ? MOUNT_ATTR_NOEXEC : 0) |
+                                                (flags & MS_NOATIME ? MOUNT_ATTR_NOATIME : 0),
+                                    .attr_clr = flags & MS_NOATIME ? MOUNT_ATTR__ATIME : 0,
+                                    .propagation = MS_PRIVATE};
     if (mount_->quota)
         return atl_fail(err, ATL_E_INVALID, NULL, "%s: quota: the volume is a folder", mount_->slot);
     if (mount(mount_->source, target, NULL, MS_BIND, NULL) != 0 ||
-        (flags != 0 && mount(NULL, target, NULL, MS_BIND | MS_REMOUNT | flags, NULL) != 0))
+        mount_setattr(AT_FDCWD, target, 0, &attributes, sizeof attributes) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot mount the folder '%s': %s", mount_->source,
                         strerror(errno));
     return ATL_OK;

@@ -7,13 +7,18 @@
 
 #include "ct/lxc-start/start.h"
 #include "drivers/lxc.h"
+#include "io/file_probe.h"
 #include "pure/arena.h"
 
-#define LXCFS "/var/lib/lxcfs"
-
+/* Asks lxcfs only once, because a start must not wait twice for one that hangs. */
 bool compute_ct_has_lxcfs(void)
 {
-    return access(LXCFS "/proc/meminfo", F_OK) == 0;
+    static bool is_known;
+    static bool answers;
+    if (!is_known)
+        answers = atl_file_probe_wait(ATL_LXCFS "/proc/uptime", 2 * ATL_SECOND) == ATL_OK;
+    is_known = true;
+    return answers;
 }
 
 void compute_ct_add_extras(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container)
@@ -27,7 +32,7 @@ void compute_ct_add_extras(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_con
     for (size_t i = 0; has_lxcfs && i < ATL_COUNT(files); i++)
         (void)container->set_config_item(/* the entry is valid */
                                          container, "lxc.mount.entry",
-                                         atl_arena_format(&arena, LXCFS "/%s %s none bind,optional 0 0",
+                                         atl_arena_format(&arena, ATL_LXCFS "/%s %s none bind,optional 0 0",
                                                           files[i], files[i]));
     (void)unlink(atl_arena_format(&arena, "%s/" COMPUTE_CT_CHANGED, spec->folder)); /* left by the last run */
     (void)unlink(atl_arena_format(&arena, "%s/" COMPUTE_CT_REBOOTS, spec->folder));

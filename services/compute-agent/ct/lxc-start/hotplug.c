@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <net/if.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,8 @@
 #include <sys/fsuid.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "ct/helper/helper.h"
@@ -131,6 +134,28 @@ static int create_folder(const char *path)
     return ATL_STEAL_FD(folder);
 }
 
+/*
+ * Returns a copy of the mount whose flags an unprivileged container cannot clear, as after a start; or -1.
+ * The kernel locks them when a mount passes into another user namespace. A child that shares our descriptors
+ * does that, because no process can return from there.
+ */
+static int copy_locked(const char *staged)
+{
+    ATL_CLOSE_AT_EXIT int tree = open("/", O_PATH | O_CLOEXEC); /* reserves the number */
+    const pid_t pid = tree >= 0 ? (pid_t)syscall(SYS_clone, CLONE_FILES | SIGCHLD, NULL, NULL, NULL, 0) : -1;
+    if (pid == 0) {
+        const int copy = unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0
+                             ? open_tree(AT_FDCWD, staged, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
+                             : -1;
+        _exit(copy >= 0 && dup3(copy, tree, O_CLOEXEC) >= 0 && close(copy) == 0 ? 0 : errno);
+    }
+    int status = 0;
+    if (pid < 0 || waitpid(pid, &status, 0) != pid)
+        return -1;
+    errno = WIFEXITED(status) ? WEXITSTATUS(status) : EINTR;
+    return status == 0 ? ATL_STEAL_FD(tree) : -1;
+}
+
 /* Call it in the monitor's mount namespace, where resizes and snapshots expect the volume. */
 static enum atl_code add_mount(const Atoll__Lxc__V1__HotplugSpec *spec, int guest_mounts,
                                struct atl_error *err)
@@ -139,16 +164,19 @@ static enum atl_code add_mount(const Atoll__Lxc__V1__HotplugSpec *spec, int gues
     (void)umount2(staged, MNT_DETACH); /* left by an attempt that failed */
     ATL_TRY(compute_ct_mount_volumes(spec->folder, &spec->mount, 1, spec->map, err));
     ATL_CLOSE_AT_EXIT int own_mounts = open_namespace(getpid(), "mnt");
-    ATL_CLOSE_AT_EXIT int tree = open_tree(AT_FDCWD, staged, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    enum atl_code code = enter_namespace(guest_mounts, err);
+    ATL_CLOSE_AT_EXIT int tree = spec->map != NULL && (spec->mount->ro || spec->mount->options != NULL)
+                                     ? copy_locked(staged)
+                                     : open_tree(AT_FDCWD, staged, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    enum atl_code code = tree >= 0
+                             ? enter_namespace(guest_mounts, err)
+                             : atl_fail(err, ATL_E_IO, NULL, "cannot copy the mount: %s", strerror(errno));
     (void)setfsgid(spec->map != NULL ? spec->map->first : 0); /* they return the former ids */
     (void)setfsuid(spec->map != NULL ? spec->map->first : 0);
     ATL_CLOSE_AT_EXIT int target = code == ATL_OK ? create_folder(spec->target) : -1;
     (void)setfsuid(0);
     (void)setfsgid(0);
-    if (code == ATL_OK &&
-        (tree < 0 || target < 0 ||
-         move_mount(tree, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) != 0))
+    if (code == ATL_OK && (target < 0 || move_mount(tree, "", target, "",
+                                                    MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) != 0))
         code = atl_fail(err, ATL_E_IO, NULL, "cannot mount on '%s': %s", spec->target, strerror(errno));
     if (code != ATL_OK && setns(own_mounts, 0) == 0)
         (void)umount2(staged, MNT_DETACH); /* frees the loop device */

@@ -107,7 +107,8 @@ static enum atl_code lock_and_start(struct atl_task *task, const Atoll__Lxc__V1_
     for (size_t i = 0; i < spec->n_notice; i++)
         atl_task_warn(task, "%s", spec->notice[i]); /* as compute_ct_task_notices() */
     if (!compute_ct_has_lxcfs())
-        atl_task_log(task, "warning: lxcfs does not run, so the container sees the host's memory and uptime");
+        atl_task_log(task,
+                     "warning: lxcfs does not answer, so the container sees the host's memory and uptime");
     const struct compute_ct_texts texts = {.config = spec->config.data,
                                            .config_size = spec->config.len,
                                            .seccomp = spec->seccomp.data,

@@ -1,0 +1,17 @@
+/* Finds out whether a file system answers, without hanging with it. */
+#ifndef ATL_IO_FILE_PROBE_H
+#define ATL_IO_FILE_PROBE_H
+
+#include "io/loop.h"
+#include "pure/error.h"
+
+#define ATL_LXCFS "/var/lib/lxcfs"
+
+/*
+ * Reads the first byte of a file in a child process. Errors: ATL_E_ABSENT the file cannot be read;
+ * ATL_E_DEADLINE; ATL_E_IO there is no child. A child that hangs is killed and left behind, so use this only
+ * in a short-lived program.
+ */
+ATL_MUST_CHECK enum atl_code atl_file_probe_wait(const char *path, atl_ns timeout);
+
+#endif
