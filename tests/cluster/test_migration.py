@@ -324,6 +324,23 @@ class Migration(unittest.TestCase):
         copy_path = self.rest(2).get("/nodes/n2/storage/local/content/local:516/vm-516-disk-0.raw")["path"]
         self.assertEqual(self.testbed.exec(2, "sh", "-c", f"tr -dc Z <{copy_path} | wc -c").stdout.strip(), str(24 << 20))
 
+    def test_c_a_raw_disk_stays_thin_and_an_old_emulator_is_paused(self) -> None:
+        def monitor(which: int, command: str) -> str:
+            return self.testbed.exec(which, "virsh", "qemu-monitor-command", "--hmp", "atoll-517", command).stdout
+
+        guest = 'qemu-io -d /machine/peripheral/ua-virtio0/virtio-backend "{} 64M 1M"'
+        self.create_small_vm(517, virtio0="local:0.125,format=raw", kvm=0, start=1)
+        self.assertNotIn("rror", monitor(1, guest.format("write -P 7")))
+        is_old = monitor(1, "info version").startswith("7.")
+        upid = self.rest().post("/nodes/n1/qemu/517/migrate", target="n2", online=1, **{"with-local-disks": 1})
+        self.rest().wait(upid, 120)
+        self.assertEqual("pausing the guest" in "".join(self.log(1, upid)), is_old)
+        self.assertIn("running", monitor(2, "info status"))
+        self.assertNotIn("rror", monitor(2, guest.format("discard")))  # the disk ignores it
+        path = self.rest(2).get("/nodes/n2/storage/local/content/local:517/vm-517-disk-0.raw")["path"]
+        self.assertLess(int(self.testbed.exec(2, "du", "-m", path).stdout.split()[0]), 32)
+        self.testbed.exec(2, "qemu-io", "-rU", "-f", "raw", "-c", "read -P 7 64M 1M", path)
+
     def test_a_paused_guest(self):
         self.ensure(1, running=True)
         boot = self.boot_id(1)

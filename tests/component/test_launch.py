@@ -6,6 +6,7 @@ import hashlib
 import json
 import lzma
 import os
+import re
 import threading
 import unittest
 from pathlib import Path
@@ -272,6 +273,8 @@ class Launch(unittest.TestCase):
         self.rest.wait(self.launch(200, image="local:iso/win.iso", preset="windows-11", start=1, memory=256))
         self.rest.wait(self.launch(201, image="local:iso/win.iso", preset="windows-11", drivers="local:iso/virtio-win.iso"))
         plain, fast = self.config(200), self.config(201)
+        version = tuple(map(int, re.findall(r"version (\d+)\.(\d+)\.(\d+)", self.env.run("qemu-img", "--version").stdout)[0]))
+        self.assertEqual("discard=on" in plain["sata0"], version >= (10, 0, 10))
         self.assertRegex(" ".join(plain[name] for name in ("machine", "bios", "efidisk0", "tpmstate0", "sata0", "boot")),
                          r"^pc-q35-\d.* ovmf .*pre-enrolled-keys=1.*version=v2.0.*qcow2.*size=64G order=sata0;ide2$")
         self.assertEqual((fast["boot"], fast["ide0"].split(",")[0], str(fast["memory"])),

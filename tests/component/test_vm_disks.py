@@ -2,6 +2,7 @@
 """Disks and configuration changes of virtual machines, through REST and with a real QEMU."""
 import json
 import os
+import re
 import time
 import unittest
 import urllib.parse
@@ -9,6 +10,7 @@ from typing import Any
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
+from support.plugins import detach_devices, install_plugins
 from support.rest import ApiError, Rest, TaskError
 from support.wait import wait_for_api
 
@@ -182,6 +184,37 @@ class Disks(unittest.TestCase):
         path = f"{self.store}/images/258/vm-258-disk-1.raw"
         self.assertLess(int(self.env.run("du", "-m", path).stdout.split()[0]), 32)
         self.env.run("qemu-io", "-rU", "-f", "raw", "-c", "read -P 7 64M 1M", path)
+
+    def test_a_live_move_to_qcow2_unmaps_zeros_only_where_that_is_safe(self) -> None:
+        def zeroes() -> list[str]:
+            return re.findall(r"Detect zeroes: +(\w+)", self.rest.post(self.url(257, "monitor"), command="info block"))
+
+        self.create(257, virtio0=SMALL + ",format=raw,discard=on", freeze=1, start=1)
+        self.addCleanup(self.power, 257, "stop")
+        self.assertEqual(zeroes(), ["unmap"])
+        self.rest.wait(self.rest.post(self.url(257, "move_disk"), disk="virtio0", storage="local", format="qcow2"))
+        is_old = self.rest.post(self.url(257, "monitor"), command="info version").startswith("7.")
+        self.assertEqual(zeroes(), ["on" if is_old else "unmap"])
+
+    def test_a_live_move_does_not_fill_a_thin_pool(self) -> None:
+        pool = os.path.join(self.env.folder, "thin")
+        install_plugins(self.env.node.state_dir)
+        self.env.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=64M", "none", pool)
+        self.addCleanup(detach_devices, pool)
+        self.rest.post("/storage", storage="thin", type="plugin", program="loop", path=pool, content="images")
+        self.addCleanup(self.rest.delete, "/storage/thin")
+        self.create(256, virtio0="local:0.03125", virtio1="local:0.125", freeze=1, start=1)
+        self.addCleanup(self.power, 256, "stop")
+        with self.assertRaisesRegex(TaskError, "takes its full size there, 128 MiB"):
+            self.rest.wait(self.rest.post(self.url(256, "move_disk"), disk="virtio1", storage="thin"))
+        self.rest.post(self.url(256, "monitor"),
+                       command='qemu-io -d /machine/peripheral/ua-virtio0/virtio-backend "write 0 32M"')
+        upid = self.rest.post(self.url(256, "move_disk"), disk="virtio0", storage="thin", bwlimit=256)
+        wait_for_api("the mirror", 30, lambda: "mirroring" in str(self.rest.get(self.env.path("tasks", upid, "log"))))
+        self.env.run("sh", "-c", f"fallocate -l $(($(df -B1 --output=avail {pool} | tail -1) - (14 << 20))) {pool}/other")
+        with self.assertRaisesRegex(TaskError, "is running out of space"):
+            self.rest.wait(upid)
+        self.assertEqual(self.rest.get(self.env.path("storage", "thin", "content")), [])
 
     def test_a_missing_snippet_warns(self) -> None:
         self.rest.put(self.env.path("storage", "local", "snippets", "there.yaml"), text="#cloud-config")

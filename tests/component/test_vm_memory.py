@@ -90,6 +90,20 @@ class Memory(unittest.TestCase):
         self.env.rest.put(self.env.path("config"), ksm=0)
         wait_for_ksm("0")
 
+    def test_4_a_vm_in_a_pool_is_merged_only_on_request(self) -> None:
+        rest = self.env.rest
+        rest.post("/pools", poolid="tenant")
+        cases: dict[int, tuple[dict[str, Any], str]] = {
+            101: ({}, "true"), 102: ({"pool": "tenant"}, "false"), 103: ({"pool": "tenant", "allow-ksm": 1}, "true")}
+        for vmid, (settings, merges) in cases.items():
+            rest.wait(rest.post(self.env.path("qemu"), vmid=vmid, memory=32, freeze=1, start=1, **settings))
+            answer = rest.post(self.env.path("qemu", vmid, "monitor"), command="info memdev")
+            self.assertIn(f"merge: {merges}", answer, vmid)
+            rest.put(self.env.path("qemu", vmid, "config"), **{"allow-ksm": 1})
+            pending = [row["key"] for row in rest.get(self.env.path("qemu", vmid, "pending")) if "pending" in row]
+            self.assertEqual(pending, [] if "allow-ksm" in settings else ["allow-ksm"])
+            rest.wait(rest.post(self.env.path("qemu", vmid, "status/stop")))
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

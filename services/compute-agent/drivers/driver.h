@@ -43,9 +43,12 @@ struct compute_volume_driver {
     /* 0: no limit. */
     enum atl_code (*limit_mirror)(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
                                   struct atl_error *err);
-    /* Overrides `discard` for the new volume of a mirror. The disk must detect zeros. */
-    enum atl_code (*set_mirror_discard)(void *self, uint32_t vmid, const char *target, bool is_on,
-                                        struct atl_error *err);
+    /* Overrides what the new volume of a mirror has inherited from its disk. zeroes: "on" or "unmap". */
+    enum atl_code (*tune_mirror)(void *self, uint32_t vmid, const char *target, bool discards,
+                                 const char *zeroes, struct atl_error *err);
+    /* The same for a node of QEMU's block layer. */
+    enum atl_code (*tune_node)(void *self, uint32_t vmid, const char *node, bool discards, const char *zeroes,
+                               struct atl_error *err);
     /* Waits for the end. pivot: the guest continues on the new volume. */
     enum atl_code (*end_mirror)(void *self, uint32_t vmid, const char *target, bool pivot,
                                 struct atl_error *err);

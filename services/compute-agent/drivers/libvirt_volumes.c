@@ -71,12 +71,25 @@ static enum atl_code libvirt_limit_mirror(void *self, uint32_t vmid, const char 
 }
 
 /* libvirt has no call for this. Unlike blockdev-reopen, the command of qemu-io keeps the other options. */
-static enum atl_code libvirt_set_mirror_discard(void *self, uint32_t vmid, const char *target, bool is_on,
-                                                struct atl_error *err)
+static enum atl_code libvirt_tune_node(void *self, uint32_t vmid, const char *node, bool discards,
+                                       const char *zeroes, struct atl_error *err)
 {
-    /* The highest node that exists has the option. libvirt 10 omits the format node of a raw image. */
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    ATL_FREE_AT_EXIT char *answer = NULL;
+    ATL_FREE_AT_EXIT char *command = atl_format("qemu-io %s \"reopen -o discard=%s,detect-zeroes=%s\"", node,
+                                                discards ? "unmap" : "ignore", zeroes);
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
+    if (virDomainQemuMonitorCommand(domain, command, &answer, VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP) < 0)
+        return compute_libvirt_fail(err, "cannot reopen the new volume");
+    return answer[0] == '\0' ? ATL_OK
+                             : atl_fail(err, ATL_E_IO, NULL, "QEMU cannot reopen the new volume: %s", answer);
+}
+
+static enum atl_code libvirt_tune_mirror(void *self, uint32_t vmid, const char *target, bool discards,
+                                         const char *zeroes, struct atl_error *err)
+{
+    /* The highest node that exists has the options. libvirt 10 omits the format node of a raw image. */
     static const char *const nodes[] = {"format", "slice-sto", "storage"};
-    const char *options = is_on ? "discard=unmap,detect-zeroes=unmap" : "discard=ignore,detect-zeroes=on";
     ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
     ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
@@ -84,12 +97,8 @@ static enum atl_code libvirt_set_mirror_discard(void *self, uint32_t vmid, const
         return compute_libvirt_fail(err, "cannot read the domain");
     const unsigned long index = compute_domain_mirror_index(xml, target);
     for (size_t i = 0; index != 0 && i < ATL_COUNT(nodes); i++) {
-        ATL_FREE_AT_EXIT char *answer = NULL;
-        ATL_FREE_AT_EXIT char *command =
-            atl_format("qemu-io libvirt-%lu-%s \"reopen -o %s\"", index, nodes[i], options);
-        if (virDomainQemuMonitorCommand(domain, command, &answer, VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP) < 0)
-            return compute_libvirt_fail(err, "cannot reopen the new volume");
-        if (answer[0] == '\0')
+        ATL_FREE_AT_EXIT char *node = atl_format("libvirt-%lu-%s", index, nodes[i]);
+        if (libvirt_tune_node(self, vmid, node, discards, zeroes, NULL) == ATL_OK)
             return ATL_OK;
     }
     return atl_fail(err, ATL_E_IO, NULL, "QEMU cannot reopen the new volume");
@@ -235,7 +244,8 @@ const struct compute_volume_driver compute_libvirt_volumes = {
     .mirror = libvirt_mirror,
     .mirror_progress = libvirt_mirror_progress,
     .limit_mirror = libvirt_limit_mirror,
-    .set_mirror_discard = libvirt_set_mirror_discard,
+    .tune_mirror = libvirt_tune_mirror,
+    .tune_node = libvirt_tune_node,
     .end_mirror = libvirt_end_mirror,
     .pull = libvirt_pull,
     .live_domain = libvirt_live_domain,

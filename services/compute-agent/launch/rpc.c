@@ -3,6 +3,7 @@
  * processors, applies the preset, and then is an ordinary creation with all its checks. The create task waits
  * for the download (guest/task_launch.h).
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "atoll/image/v1/catalogue.msg.h"
@@ -13,12 +14,18 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "bus/handlers.h"
 #include "core/launch/preset.h"
+#include "core/vm/qemu_versions.h"
 #include "ct/ct.h"
 #include "launch/launch.h"
 #include "pure/pack.h"
 #include "pure/text.h"
 #include "task/request.h"
+#include "vm/qemu_version.h"
 #include "vm/vm.h"
+
+struct launch_module {
+    struct compute_qemu_traits qemu; /* at the agent's start; an upgrade of QEMU only adds some */
+};
 
 struct launch_op { /* lives in the arena of the request */
     struct compute_agent *compute;
@@ -157,6 +164,8 @@ static struct launch_op *begin_launch(const struct launch_op *begun,
 {
     struct launch_op *op = atl_arena_copy(atl_request_arena(begun->request), begun, sizeof *begun);
     struct atl_call_options options = {0};
+    const struct launch_module *module = compute_module_state(op->compute, &compute_launch_module);
+    op->facts.sata_trims_safely = module->qemu.sata_trims_safely;
     op->waiting = 1;
     if (op->facts.bridge == NULL)
         op->facts.bridge = "vmbr0";
@@ -285,13 +294,15 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     ATL_SERVE(compute->bus, qemu_v1_Launcher, compute);
     ATL_SERVE(compute->bus, lxc_v1_Launcher, compute);
     compute_serve_advice(compute);
-    *ret_self = compute;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct launch_module *module = *ret_self = atl_new0(struct launch_module);
+    module->qemu = compute_qemu_traits_of(compute_read_qemu_version(compute->options.run_dir, &arena));
     return ATL_OK;
 }
 
 static void module_close(void *self)
 {
-    (void)self;
+    free(self);
 }
 
 const struct compute_module compute_launch_module = {

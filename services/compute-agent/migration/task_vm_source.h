@@ -18,8 +18,9 @@ struct compute_move_source {
     struct compute_move_jobs jobs;                  /* running volume copies */
     bool was_running;                               /* neither stopped nor paused */
     bool locked;                                    /* the file may have `lock: migrate` */
-    bool mirrors_block_late;                        /* they start in the background mode */
-    bool awaits_blocking;                           /* they have been switched from it */
+    struct compute_qemu_traits qemu;                /* of the running guest; read when the transfer begins */
+    bool awaits_blocking; /* the mirrors have been switched from the background mode */
+    bool is_held;         /* the guest is paused for the whole copy of its memory */
     bool committed;
     bool is_resuming;                  /* the target has sent `owned`, but not `committed` */
     int64_t replica_time;              /* of the last update of the replica */

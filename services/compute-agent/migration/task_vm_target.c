@@ -19,6 +19,7 @@
 #include "migration/tunnel.h"
 #include "task/wait.h"
 #include "vm/hooks.h"
+#include "vm/mirror_room.h"
 #include "vm/processor.h"
 
 struct target {
@@ -36,6 +37,7 @@ struct target {
     size_t streamed_count;
     struct compute_move_jobs jobs; /* receive jobs of the storage-agent */
     bool started;                  /* this worker started a QEMU process */
+    struct atl_list sparse_nodes;  /* they accept discards only while the mirrors write to them */
     bool takes_bitmaps;
     bool committed;
     uint32_t resume_ms;
@@ -291,7 +293,10 @@ static const char *set_sources(struct target *target, const struct compute_machi
         if (machine->volumes[i].layer_count > 0 ||
             !compute_domain_has_source(xml, &machine->volumes[i], &target->worker.arena))
             xml = compute_domain_set_source(xml, &machine->volumes[i], &target->worker.arena);
-    return xml;
+    return compute_domain_retune(xml,
+                                 &(const struct compute_guest){.config = target->worker.file.main->config,
+                                                               .machine = machine,
+                                                               .arena = &target->worker.arena});
 }
 
 /* Starts a QEMU process with this node's disks and sockets that waits for the guest's state. */
@@ -356,7 +361,26 @@ static enum atl_code check_processor(struct target *target, struct atl_error *er
                         : atl_fail(err, ATL_E_STATE, "cpu", "cpu: the processor of the target %s", loss);
 }
 
-static enum atl_code export_disks(struct target *target, struct atl_error *err)
+/* Lets a raw volume accept discards, because QEMU would otherwise allocate the zeros that the mirror sends.
+ */
+static void keep_sparse(struct target *target, const struct compute_machine *machine, const char *drive,
+                        const char *node)
+{
+    struct compute_vm_task *worker = &target->worker;
+    const struct compute_volume *volume = compute_machine_volume(machine, drive);
+    const Atoll__Qemu__V1__Drive *settings = compute_drive_find(worker->file.main->config, drive);
+    struct atl_error cause = {0};
+    if (volume == NULL || compute_vm_mirror_remedy(settings, volume) != COMPUTE_MIRROR_DISCARDS)
+        return;
+    if (worker->driver->volumes->tune_node(worker->hypervisor, worker->spec->vmid, node, true, "unmap",
+                                           &cause) == ATL_OK)
+        atl_list_add(&target->sparse_nodes, node, &worker->arena);
+    else
+        atl_task_warn(worker->task, "%s: the copy takes the disk's full size: %s", drive, cause.text);
+}
+
+static enum atl_code export_disks(struct target *target, const struct compute_machine *machine,
+                                  struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
     bool has_server = false;
@@ -372,6 +396,8 @@ static enum atl_code export_disks(struct target *target, struct atl_error *err)
         has_server = true;
         if (code == ATL_OK)
             code = compute_qmp_find_node(worker, planned->name, &name, err);
+        if (code == ATL_OK)
+            keep_sparse(target, machine, planned->name, name);
         if (code == ATL_OK)
             code = compute_qmp_run(
                 worker, "block-export-add",
@@ -406,7 +432,7 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     if (code == ATL_OK)
         compute_vm_warn_of_mtus(worker, target->prepare->xml, &machine, NULL);
     if (code == ATL_OK)
-        code = export_disks(target, err);
+        code = export_disks(target, &machine, err);
     target->takes_bitmaps = code == ATL_OK && target->prepare->n_bitmap > 0 && !is_remote(target) &&
                             compute_move_map_bitmaps(worker, target->prepare, NULL) == ATL_OK;
     if (code == ATL_OK)
@@ -486,6 +512,10 @@ static enum atl_code wait_state(struct target *target, struct atl_error *err)
     if (strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
 
+    for (size_t i = 0; i < target->sparse_nodes.count; i++)
+        ATL_TRY(target->worker.driver->volumes->tune_node(target->worker.hypervisor,
+                                                          target->worker.spec->vmid,
+                                                          target->sparse_nodes.items[i], false, "on", err));
     for (size_t i = 0; i < target->prepare->n_moving; i++)
         if (compute_move_has_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
             return compute_qmp_run(&target->worker, "nbd-server-stop", NULL, err);
@@ -618,8 +648,10 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
         code = compute_move_receive_message(&target->link, atl_clock_monotonic() + poll_period,
                                             &target->worker.arena, &message, err);
-        if (code == ATL_E_DEADLINE)
+        if (code == ATL_E_DEADLINE) {
+            ATL_TRY(compute_vm_watch_mirror_room(&target->worker, err));
             continue;
+        }
         ATL_TRY(code);
 
         const enum compute_move_step received = compute_move_step_from_text(message->kind);

@@ -57,19 +57,10 @@ static enum atl_code limit_by_storage(struct compute_vm_task *worker, const char
 }
 
 /*
- * A write-blocking mirror completes a write only when the target has it, so nothing remains to be copied
- * while the guest is paused. From version 8.2, QEMU can switch to that mode after the first copy.
+ * Starts the mirror of a disk. A write-blocking mirror completes a write only when the target has it, so
+ * nothing remains to be copied while the guest is paused. From version 8.2, QEMU can switch to that mode
+ * after the first copy.
  */
-static enum atl_code read_mirror_support(struct compute_move_source *source, struct atl_error *err)
-{
-    COMPUTE_JSON_AT_EXIT struct json_object *version = NULL;
-    ATL_TRY(compute_qmp_query(&source->worker, "query-version", NULL, &version, err));
-    struct json_object *qemu = compute_json_member(version, "qemu");
-    source->mirrors_block_late =
-        compute_json_number(qemu, "major") * 100 + compute_json_number(qemu, "minor") >= 802;
-    return ATL_OK;
-}
-
 enum atl_code compute_move_start_mirror(struct compute_move_source *source,
                                         const struct compute_move_volume *volume, struct atl_error *err)
 {
@@ -90,7 +81,7 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
                      {"target", .text = compute_qmp_remote_node(worker, volume->name)},
                      {"auto-dismiss", .json = json_object_new_boolean(false)},
                      {"sync", .text = compute_move_has_copy(volume) ? "none" : "full"},
-                     {"copy-mode", .text = source->mirrors_block_late ? "background" : "write-blocking"},
+                     {"copy-mode", .text = source->qemu.mirrors_block_late ? "background" : "write-blocking"},
                      {"speed", .json = json_object_new_uint64(limit)}),
         err);
 }
@@ -134,7 +125,6 @@ static enum atl_code start_mirrors(struct compute_move_source *source, struct at
 {
     struct compute_vm_task *worker = &source->worker;
     char socket[128];
-    ATL_TRY(read_mirror_support(source, err));
     ATL_TRY(open_tunnel(source, "nbd", &source->nbd, socket, err));
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
@@ -192,7 +182,7 @@ static enum atl_code mirror_disks(struct compute_move_source *source, struct atl
 {
     ATL_TRY(start_mirrors(source, err));
     ATL_TRY(wait_for_mirrors(source, err));
-    if (source->mirrors_block_late)
+    if (source->qemu.mirrors_block_late)
         ATL_TRY(switch_to_blocking(source, err));
     atl_task_log(source->worker.task, "disks: in sync; each write now waits for the target");
     return ATL_OK;
@@ -284,6 +274,22 @@ static enum atl_code enable_bitmaps(struct compute_move_source *source, struct a
     return compute_qmp_set_capability(&source->worker, "dirty-bitmaps", true, err);
 }
 
+/* Pauses an emulated guest for the whole copy of its memory, if this QEMU could lose its writes meanwhile. */
+static enum atl_code pause_if_emulated(struct compute_move_source *source, struct atl_error *err)
+{
+    struct compute_vm_task *worker = &source->worker;
+    const struct compute_machine machine = {.accel = source->input.source.accel};
+    const bool uses_kvm =
+        source->cpu != NULL ? source->cpu->uses_kvm : compute_uses_kvm(worker->file.main->config, &machine);
+    if (!source->was_running || uses_kvm || source->qemu.emulation_moves_live)
+        return ATL_OK;
+    atl_task_log(worker->task, "pausing the guest, because this QEMU can lose the writes of an emulated "
+                               "guest while it copies the memory");
+    source->stopped_at = atl_clock_monotonic();
+    source->is_held = true;
+    return worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err);
+}
+
 static enum atl_code start_memory(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
@@ -291,6 +297,7 @@ static enum atl_code start_memory(struct compute_move_source *source, struct atl
     ATL_TRY(open_tunnel(source, "ram", &source->ram, socket, err));
     if (source->ready->takes_bitmaps)
         ATL_TRY(enable_bitmaps(source, err));
+    ATL_TRY(pause_if_emulated(source, err));
     return compute_qmp_run(worker, "migrate",
                            COMPUTE_JSON({"uri", .text = atl_arena_format(&worker->arena, "unix:%s", socket)}),
                            err);
@@ -344,7 +351,7 @@ static enum atl_code handle_state(struct compute_move_source *source,
                         state->error[0] != '\0' ? state->error : "QEMU gives no reason");
     if (has_status(state, "completed")) {
         *ret_done = true;
-        if (state->downtime_ms > 0 && source->was_running)
+        if (state->downtime_ms > 0 && source->was_running && !source->is_held)
             source->stopped_at = atl_clock_monotonic() - (atl_ns)state->downtime_ms * ATL_MS;
         return ATL_OK;
     }
@@ -366,6 +373,7 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
      * the migration, but not the pause before the switchover, which mirrors need.
      */
     const atl_ns period = any_mirror(source) ? poll_period : slow_poll_period;
+    ATL_TRY(compute_qmp_read_traits(&source->worker, &source->qemu, err));
     if (any_mirror(source))
         ATL_TRY(mirror_disks(source, err));
     ATL_TRY(start_memory(source, err));

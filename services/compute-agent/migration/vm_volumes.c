@@ -5,6 +5,7 @@
 #include "core/vm/disk_source.h"
 #include "guest/task_volumes.h"
 #include "migration/move.h"
+#include "vm/mirror_room.h"
 
 static enum atl_code add_job(struct compute_vm_task *worker, struct compute_move_jobs *jobs, const char *name,
                              const char *id, struct atl_error *err)
@@ -39,6 +40,8 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
                              : planned->size_bytes;
     pb_storage_alloc_request_set_format_is_wish(&request, true);
     pb_storage_alloc_request_set_may_be_dirty(&request, strcmp(planned->name, "tpmstate0") != 0);
+    if (compute_move_has_mode(planned, COMPUTE_MOVE_MIRROR))
+        ATL_TRY(compute_vm_claim_mirror_room(worker, planned->storage, planned->size_bytes, err));
     ATL_TRY(compute_guest_alloc_volume(&worker->guest, &request, &volume, err));
     ret_moved->volid = volume->volid;
     return ATL_OK;

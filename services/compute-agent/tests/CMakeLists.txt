@@ -1,7 +1,8 @@
 pkg_check_modules(VM_XML REQUIRED IMPORTED_TARGET libxml-2.0)
 atl_unit_test(test_compute_domxml test_domxml.c LIBS compute_core atl_proto LABEL scenario)
 atl_unit_test(test_compute_cloudinit test_cloudinit.c LIBS compute_core atl_proto crypt LABEL scenario)
-foreach(name config update guest guest_states sample migrate ha_list cleanup addresses interfaces spice balloon efi_keys)
+foreach(name config update guest guest_states sample migrate ha_list cleanup addresses interfaces spice balloon efi_keys
+  qemu_versions)
   atl_unit_test(test_compute_${name} test_${name}.c LIBS compute_core atl_proto)
 endforeach()
 atl_fuzzer(fuzz_console_client fuzz_console_client.c LIBS compute_core)

@@ -68,6 +68,7 @@ static struct compute_volume *volumes_of(const Atoll__Qemu__V1__Config *config, 
         (void)atl_copy(volume->name, sizeof volume->name, drives[i].name);
         volume->path = colon != NULL ? atl_arena_format(arena, "/srv/%s", colon + 1) : file;
         volume->block = strncmp(file, "/dev/", 5) == 0;
+        volume->medium = volume->block ? COMPUTE_SLOW_DEVICE : COMPUTE_SPARSE_FILE;
         volume->format = strstr(file, "qcow2") != NULL ? "qcow2" : "raw";
         volume->no_direct = strncmp(file, "tmpfs:", 6) == 0;
         volume->shared = strncmp(file, "shared:", 7) == 0;

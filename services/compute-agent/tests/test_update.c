@@ -288,7 +288,7 @@ static void late_releases_of_processors_and_memory_are_recorded(void **state)
     }
 }
 
-static bool is_pending_on(const char *disk_type, const char *part)
+static bool is_pending_on(const char *disk_type, const char *aio, const char *part)
 {
     static const char before[] = "scsi0: /dev/sdb\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -304,7 +304,8 @@ static bool is_pending_on(const char *disk_type, const char *part)
         .vmid = 100,
         .set = set.main->config,
         .running = true,
-        .domain = atl_arena_format(&arena, "<disk type='%s'><alias name='ua-scsi0'/></disk>", disk_type)};
+        .domain = atl_arena_format(&arena, "<disk type='%s'><driver io='%s'/><alias name='ua-scsi0'/></disk>",
+                                   disk_type, aio)};
     assert_atl_ok(compute_update(&file, &change, &plan, &errors, &err), &err);
     return compute_pending_any(&file);
 }
@@ -312,10 +313,12 @@ static bool is_pending_on(const char *disk_type, const char *part)
 static void a_block_device_has_other_defaults_than_a_file(void **state)
 {
     (void)state;
-    assert_true(is_pending_on("block", "scsiblock=1"));
-    assert_true(is_pending_on("block", "aio=threads"));
-    assert_false(is_pending_on("block", "aio=io_uring"));
-    assert_false(is_pending_on("file", "aio=threads"));
+    assert_true(is_pending_on("block", "native", "scsiblock=1"));
+    assert_true(is_pending_on("block", "native", "aio=threads"));
+    assert_false(is_pending_on("block", "native", "aio=native"));
+    assert_true(is_pending_on("file", "io_uring", "aio=threads"));
+    assert_false(is_pending_on("file", "io_uring", "aio=io_uring"));
+    assert_false(is_pending_on("file", "threads", "aio=threads"));
 }
 
 int main(void)

@@ -7,4 +7,4 @@ target_sources(atoll-compute-agent PRIVATE exits.c query.c rpc_agent_file.c rpc_
   task_net.c task_resize.c task_tpm.c)
 add_subdirectory(hardware)
 target_sources(atoll-compute-agent PRIVATE memory.c processor.c sockets.c task_check.c task_efi_keys.c task_folders.c task_trial.c
-  task_usb.c usb.c)
+  qemu_version.c task_mirror_room.c task_usb.c usb.c)

@@ -53,6 +53,11 @@ struct compute_qmp_migration {
     char error[192];
 };
 
+/* Looks the running QEMU up in the table of versions. After an upgrade, it is older than the installed one.
+ */
+ATL_MUST_CHECK enum atl_code compute_qmp_read_traits(struct compute_vm_task *worker,
+                                                     struct compute_qemu_traits *ret_traits,
+                                                     struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_qmp_set_capability(struct compute_vm_task *worker, const char *name,
                                                         bool on, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_qmp_read_migration(struct compute_vm_task *worker,

@@ -11,6 +11,18 @@
 
 static const atl_ns poll_period = 50 * ATL_MS;
 
+enum atl_code compute_qmp_read_traits(struct compute_vm_task *worker, struct compute_qemu_traits *ret_traits,
+                                      struct atl_error *err)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *version = NULL;
+    ATL_TRY(compute_qmp_query(worker, "query-version", NULL, &version, err));
+    struct json_object *qemu = compute_json_member(version, "qemu");
+    *ret_traits = compute_qemu_traits_of(atl_arena_format(
+        &worker->arena, "%" PRIu64 ".%" PRIu64 ".%" PRIu64, compute_json_number(qemu, "major"),
+        compute_json_number(qemu, "minor"), compute_json_number(qemu, "micro")));
+    return ATL_OK;
+}
+
 enum atl_code compute_qmp_set_capability(struct compute_vm_task *worker, const char *name, bool on,
                                          struct atl_error *err)
 {

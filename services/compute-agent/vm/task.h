@@ -31,9 +31,10 @@ struct compute_vm_task {
     const char *passes_lock;             /* a `lock` that compute_vm_lock_guest() accepts, or NULL */
     const Atoll__Qemu__V1__File *memory; /* a start restores the memory of these settings; NULL: it boots */
     bool starts_paused;
-    bool has_sparse_mirror; /* the new volume accepts discards, but its disk does not */
-    bool is_starting;       /* or it checks a start; an absent USB device is then left out */
-    bool is_stalled;        /* a thread still waits in the driver, which must therefore stay open */
+    bool has_sparse_mirror;                   /* the new volume accepts discards, but its disk does not */
+    struct compute_mirror_room *mirror_rooms; /* see vm/mirror_room.h */
+    bool is_starting; /* or it checks a start; an absent USB device is then left out */
+    bool is_stalled;  /* a thread still waits in the driver, which must therefore stay open */
     const Atoll__Qemu__V1__Journal
         *journal;                          /* replaces the notes while another node's operation is settled */
     const struct compute_backing *backing; /* for the start of a live restore */

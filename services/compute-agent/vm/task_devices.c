@@ -9,6 +9,7 @@
 #include "core/hardware/catalog.h"
 #include "core/vm/efi_store.h"
 #include "io/fs.h"
+#include "pure/acl.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 #include "tree/txn.h"
@@ -261,6 +262,18 @@ static enum atl_code check_slots(struct compute_vm_task *worker, const Atoll__Qe
                        errors->items[0].text, errors->items[0].coding);
 }
 
+/* Asks config-store, because the agent's cache may lack the pool of a guest that is just being created. */
+static bool may_be_in_pool(struct compute_vm_task *worker)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_file file = {0};
+    const enum atl_code code = atl_store_get_wait(worker->bus, "user.cfg", &arena, &file, NULL);
+    if (code != ATL_OK)
+        return code != ATL_E_ABSENT;
+    return atl_acl_pool_of(atl_acl_parse(file.bytes, file.size, &arena, NULL), false,
+                           atl_arena_format(&arena, "%" PRIu32, worker->spec->vmid)) != NULL;
+}
+
 enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
                                       struct compute_machine *machine, struct atl_error *err)
 {
@@ -274,6 +287,8 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
         return atl_fail_as(err, error.code, error.field, error.text, error.coding);
     ATL_TRY(find_custom_cpu(worker, config, machine, err));
     compute_vm_find_models(worker, config, machine);
+    machine->qemu = compute_qemu_traits_of(compute_vm_qemu_version(worker));
+    machine->is_in_pool = !config->has_allow_ksm && may_be_in_pool(worker);
     machine->devices = search.devices;
     machine->device_count = search.count;
     ATL_TRY(find_firmware(worker, config, machine, err));

@@ -18,6 +18,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "pure/array.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 #include "vm/task.h"
@@ -254,12 +255,35 @@ static bool has_checksums(int fd)
            (flags & FS_NOCOW_FL) == 0;
 }
 
+static enum compute_disk_medium find_medium(const struct compute_volume *volume, const struct stat *about)
+{
+    struct statfs fs;
+    if (volume->block)
+        return volume->medium == COMPUTE_DEVICE ? COMPUTE_DEVICE : COMPUTE_SLOW_DEVICE;
+    if (statfs(volume->path, &fs) == 0 && (fs.f_type == CIFS_SUPER_MAGIC || fs.f_type == SMB2_SUPER_MAGIC))
+        return COMPUTE_CIFS_FILE;
+    const uint64_t size = volume->size_bytes ?: (uint64_t)about->st_size; /* a qcow2 image may still grow */
+    return (uint64_t)about->st_blocks * 512 >= size ? COMPUTE_ALLOCATED_FILE : COMPUTE_SPARSE_FILE;
+}
+
+/* Gives what the storage tells about a device. file_info() completes it. */
+static enum compute_disk_medium guess_medium(const Atoll__Storage__V1__VolumeInfo *info)
+{
+    const struct atl_storage_type *type = atl_storage_type_of(info->storage_type ?: "");
+    if (info->network != NULL)
+        return COMPUTE_NETWORK_DISK;
+    const bool is_known =
+        (type->kind == ATL_STORAGE_DEVICES || type->kind == ATL_STORAGE_LUNS) && !type->is_plugin;
+    return is_known && !type->is_ceph ? COMPUTE_DEVICE : COMPUTE_SLOW_DEVICE;
+}
+
 static enum atl_code file_info(const char *name, struct compute_volume *volume, struct atl_error *err)
 {
     struct stat about;
     if (stat(volume->path, &about) != 0)
         return atl_fail(err, ATL_E_ABSENT, name, "cannot find '%s': %s", volume->path, strerror(errno));
     volume->block = S_ISBLK(about.st_mode);
+    volume->medium = find_medium(volume, &about);
     int fd = open(volume->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
     const uint64_t size = (uint64_t)about.st_size;
     const bool is_odd = compute_disk_direct_size(volume->format, size) != size;
@@ -329,6 +353,7 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
     volume->shared = info->shared;
     volume->size_bytes = info->size_bytes;
     volume->network = info->network;
+    volume->medium = guess_medium(info);
     volume->layers = info->layers;
     volume->layer_count = info->n_layers > 0 ? info->n_layers - 1 : 0;
     if (is_check && info->kind != NULL && strcmp(info->kind, "file") != 0)

@@ -11,7 +11,7 @@
 #include "core/vm/domxml.h"
 #include "pure/text.h"
 
-enum { WORDS = 14 };
+enum { WORDS = 15 };
 
 Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl_arena *arena)
 {
@@ -128,6 +128,7 @@ static struct expansion collect_words(const struct compute_launch_facts *facts, 
         {{"disk", disk},
          {"storage", facts->storage},
          {"format", format},
+         {"trim", facts->sata_trims_safely ? ",discard=on" : ""},
          {"bridge", facts->bridge},
          {"vlan", vlan},
          {"queues", queues > 0 ? atl_arena_format(arena, ",queues=%" PRIu32, queues) : ""},

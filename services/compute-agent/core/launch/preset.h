@@ -19,6 +19,7 @@ struct compute_launch_facts {
     const char *user;
     const Atoll__Guest__V1__FirstInterface *interface; /* may be NULL */
     bool has_password;
+    bool sata_trims_safely;
     uint32_t disk_gib; /* 0: that of the preset */
 };
 

@@ -135,6 +135,35 @@ static const char *find_disk(const char *xml, const char *alias)
     return found;
 }
 
+/* Returns where the value of this attribute begins in the <driver> of a drive, or NULL. */
+static const char *find_driver_value(const char *xml, const char *drive, const char *name,
+                                     struct atl_arena *arena)
+{
+    const char *alias = strstr(xml, atl_arena_format(arena, "<alias name='ua-%s'/>", drive));
+    const char *disk = alias != NULL ? find_disk(xml, alias) : NULL;
+    const char *driver = disk != NULL && !contains(disk, alias, "</disk>") ? strstr(disk, "<driver ") : NULL;
+    const char *key = atl_arena_format(arena, " %s='", name);
+    const char *found =
+        driver != NULL && driver < alias ? memmem(driver, strcspn(driver, ">"), key, strlen(key)) : NULL;
+    return found != NULL ? found + strlen(key) : NULL;
+}
+
+const char *compute_domain_driver_value(const char *xml, const char *drive, const char *name,
+                                        struct atl_arena *arena)
+{
+    const char *value = find_driver_value(xml, drive, name, arena);
+    return value != NULL ? atl_arena_strndup(arena, value, strcspn(value, "'")) : NULL;
+}
+
+const char *compute_domain_set_driver_value(const char *xml, const char *drive, const char *name,
+                                            const char *value, struct atl_arena *arena)
+{
+    const char *old = find_driver_value(xml, drive, name, arena);
+    return old != NULL
+               ? atl_arena_format(arena, "%.*s%s%s", (int)(old - xml), xml, value, old + strcspn(old, "'"))
+               : xml;
+}
+
 unsigned long compute_domain_mirror_index(const char *xml, const char *target)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

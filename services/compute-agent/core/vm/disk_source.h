@@ -38,4 +38,10 @@ bool compute_domain_has_source(const char *xml, const struct compute_volume *vol
 const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
                                       struct atl_arena *arena);
 
+/* Read and replace an attribute of a drive's <driver>. Without that attribute, they return NULL and `xml`. */
+const char *compute_domain_driver_value(const char *xml, const char *drive, const char *name,
+                                        struct atl_arena *arena);
+const char *compute_domain_set_driver_value(const char *xml, const char *drive, const char *name,
+                                            const char *value, struct atl_arena *arena);
+
 #endif

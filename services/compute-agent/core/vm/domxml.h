@@ -7,6 +7,7 @@
 
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/vm/drive.h"
+#include "core/vm/qemu_versions.h"
 #include "core/vm/xml.h"
 #include "pure/hardware.h"
 #include "pure/text.h"
@@ -19,6 +20,7 @@ struct compute_volume {
     bool block;         /* a block device, not a file */
     bool shared;        /* shared with other nodes: libvirt must not change its owner */
     bool no_direct;     /* O_DIRECT does not work: cache=none becomes writeback */
+    enum compute_disk_medium medium;
     const Atoll__Storage__V1__NetworkSource *network; /* QEMU uses this instead of the path; may be NULL */
     const char *secret_usage;                         /* names the key of `network` */
     uint64_t size_bytes;                              /* 0: unknown */
@@ -65,6 +67,8 @@ struct compute_machine {
     size_t device_count;
     const Atoll__Qemu__V1__Cpu *custom_cpu; /* replaces the `cpu` setting; NULL: none */
     const struct compute_backing *backing;  /* NULL: none */
+    struct compute_qemu_traits qemu;
+    bool is_in_pool; /* the guest is, so it may belong to a tenant */
     bool is_amd;
     bool has_large_flash;      /* the firmware and the EFI disk exceed COMPUTE_FIRMWARE_USUAL_MIB */
     bool bypasses_cpu_map;     /* libvirt does not know the processor model, so QEMU gets it directly */
@@ -102,6 +106,12 @@ void compute_disk_xml(const struct compute_guest *guest, const struct compute_dr
                       struct compute_xml *xml);
 void compute_net_xml(const struct compute_guest *guest, const Atoll__Qemu__V1__NetSlot *slot, uint32_t boot,
                      struct compute_xml *xml);
+
+/*
+ * Returns a domain from another node with the settings of its disks that this node's QEMU and volumes need.
+ * The guest sees none of them.
+ */
+const char *compute_domain_retune(const char *xml, const struct compute_guest *guest);
 
 /* For hotplug with virtio-scsi-single: the controller of scsiINDEX. */
 void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t index, struct compute_xml *xml);
@@ -186,7 +196,7 @@ bool compute_usb_is_spice(const Atoll__Qemu__V1__Usb *usb);
 const char *compute_mdev_uuid(uint32_t vmid, uint32_t index, struct atl_arena *arena);
 
 /* Do the two configurations give the same domain on every node?
- * `domain` is the running one, which tells the kinds of its disks; it may be NULL. */
+ * `domain` is the running one of `left`, which tells the choices of its node; it may be NULL. */
 bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right,
                          const char *domain);
 /* Does a running domain, as libvirt prints it, have this drive or interface ("net0")? */

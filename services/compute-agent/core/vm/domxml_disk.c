@@ -132,23 +132,31 @@ static const char *disk_cache(const Atoll__Qemu__V1__Drive *drive, const struct 
     return cache;
 }
 
-/* With io_uring, QEMU can hang for good while it writes the snapshot table of an image file. */
-static const char *disk_io(const Atoll__Qemu__V1__Drive *drive, const struct compute_volume *volume,
-                           const char *cache)
+static bool wants_discard(const Atoll__Qemu__V1__Drive *drive)
 {
-    bool direct = strcmp(cache, "none") == 0 || strcmp(cache, "directsync") == 0;
-    if (drive->aio != NULL && strcmp(drive->aio, "native") == 0 && !direct)
-        return "threads"; /* QEMU refuses native without O_DIRECT */
-    if (drive->aio != NULL)
-        return drive->aio;
-    return volume != NULL && volume->block ? "io_uring" : "threads";
+    return atl_text_is(drive->discard, "on");
 }
 
-static const char *disk_zeroes(const Atoll__Qemu__V1__Drive *drive)
+static const char *disk_io(const struct compute_guest *guest, const Atoll__Qemu__V1__Drive *drive,
+                           const struct compute_volume *volume, const char *cache)
+{
+    const bool direct = strcmp(cache, "none") == 0 || strcmp(cache, "directsync") == 0;
+    if (drive->aio != NULL && strcmp(drive->aio, "native") == 0 && !direct)
+        return "threads"; /* QEMU refuses native without O_DIRECT */
+    const bool gets_holes = volume->medium == COMPUTE_ALLOCATED_FILE && wants_discard(drive);
+    return drive->aio
+               ?: compute_qemu_choose_aio(&guest->machine->qemu,
+                                          gets_holes ? COMPUTE_SPARSE_FILE : volume->medium, direct);
+}
+
+/* With `snapshot`, libvirt puts a qcow2 image over the volume. */
+static const char *disk_zeroes(const struct compute_guest *guest, const Atoll__Qemu__V1__Drive *drive,
+                               const struct compute_volume *volume)
 {
     if (drive->has_detect_zeroes && !drive->detect_zeroes)
         return "off";
-    return drive->discard != NULL && strcmp(drive->discard, "on") == 0 ? "unmap" : "on";
+    return compute_qemu_choose_zeroes(&guest->machine->qemu, drive->snapshot ? "qcow2" : volume->format,
+                                      wants_discard(drive));
 }
 
 static void disk_driver(const struct compute_guest *guest, const struct compute_drive *item,
@@ -179,10 +187,9 @@ static void disk_driver(const struct compute_guest *guest, const struct compute_
     compute_xml_attr(xml, "cache", cache);
     compute_xml_attr(xml, "error_policy", werror);
     compute_xml_attr(xml, "rerror_policy", rerror);
-    compute_xml_attr(xml, "io", disk_io(drive, volume, cache));
-    compute_xml_attr(xml, "discard",
-                     drive->discard != NULL && strcmp(drive->discard, "on") == 0 ? "unmap" : "ignore");
-    compute_xml_attr(xml, "detect_zeroes", disk_zeroes(drive));
+    compute_xml_attr(xml, "io", disk_io(guest, drive, volume, cache));
+    compute_xml_attr(xml, "discard", wants_discard(drive) ? "unmap" : "ignore");
+    compute_xml_attr(xml, "detect_zeroes", disk_zeroes(guest, drive, volume));
     uint32_t iothread = item->bus == COMPUTE_VIRTIO ? iothread_of(guest, item->bus, item->index) : 0;
     if (iothread > 0)
         compute_xml_attr_uint(xml, "iothread", iothread);
@@ -368,6 +375,7 @@ static void disk_xml(const struct compute_guest *guest, const struct compute_dri
     struct compute_volume tuned = *volume; /* the driver's settings outlast an overlay */
     if (overlay != NULL) {
         tuned.format = overlay->format;
+        tuned.medium = COMPUTE_NETWORK_DISK; /* its `threads` suit both the overlay and the volume */
         tuned.no_direct = tuned.no_direct || overlay->no_direct;
         volume = overlay;
     }
@@ -430,6 +438,23 @@ void compute_disk_xml(const struct compute_guest *guest, const struct compute_dr
             drive.media = atl_arena_strdup(guest->arena, "cdrom");
     }
     disk_xml(guest, &shown, boot, xml);
+}
+
+const char *compute_domain_retune(const char *xml, const struct compute_guest *guest)
+{
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(guest->config, guest->arena, &count);
+    for (const struct compute_drive *item = drives; item < drives + count; item++) {
+        const struct compute_volume *volume = find_volume(guest, item->name);
+        const char *cache = compute_domain_driver_value(xml, item->name, "cache", guest->arena);
+        if (volume == NULL || cache == NULL)
+            continue;
+        xml = compute_domain_set_driver_value(xml, item->name, "io",
+                                              disk_io(guest, item->drive, volume, cache), guest->arena);
+        xml = compute_domain_set_driver_value(xml, item->name, "detect_zeroes",
+                                              disk_zeroes(guest, item->drive, volume), guest->arena);
+    }
+    return xml;
 }
 
 /* --- controllers and all disks ----------------------------------------------------------------------------

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/guest/ports.h"
+#include "core/vm/disk_source.h"
 #include "pure/text.h"
 
 enum { NETS_MAX = 32 };
@@ -49,22 +50,42 @@ static bool is_block_device(const char *domain, const char *name)
     return at != NULL && atl_text_begins(at, "<disk type='block'");
 }
 
-/* The domain on an imagined node where every setting has an effect. */
-static void build_reference_xml(const Atoll__Qemu__V1__Config *config, const char *domain,
-                                struct compute_xml *xml)
+/* Returns a medium that gives a disk without `aio` the one that its node has chosen, or else `threads`. */
+static enum compute_disk_medium find_chosen_medium(const Atoll__Qemu__V1__Config *now, const char *domain,
+                                                   const char *name, struct atl_arena *arena)
+{
+    const Atoll__Qemu__V1__Drive *drive = compute_drive_find(now, name);
+    const char *aio = domain != NULL && drive != NULL && drive->aio == NULL
+                          ? compute_domain_driver_value(domain, name, "io", arena)
+                          : NULL;
+    if (atl_text_is(aio, "io_uring"))
+        return COMPUTE_SPARSE_FILE;
+    return atl_text_is(aio, "native") ? COMPUTE_SLOW_DEVICE : COMPUTE_NETWORK_DISK;
+}
+
+/* The domain on an imagined node where every setting has an effect, and the defaults are those of the running
+ * VM. */
+static void build_reference_xml(const Atoll__Qemu__V1__Config *config, const Atoll__Qemu__V1__Config *now,
+                                const char *domain, struct compute_xml *xml)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct compute_machine machine = {
-        .accel = "kvm", .emulator = "", .run_dir = "", .ovmf_code = "", .ovmf_vars = ""};
+    struct compute_machine machine = {.accel = "kvm",
+                                      .emulator = "",
+                                      .run_dir = "",
+                                      .ovmf_code = "",
+                                      .ovmf_vars = "",
+                                      .qemu = {.io_uring_is_safe = true}};
     const struct compute_drive *drives = compute_drives(config, &arena, &machine.volume_count);
     struct compute_volume *volumes = atl_arena_array(&arena, struct compute_volume, machine.volume_count + 1);
     struct compute_bridge *bridges = atl_arena_array(&arena, struct compute_bridge, config->n_net + 1);
     for (size_t i = 0; i < machine.volume_count; i++) {
         const Atoll__Qemu__V1__Drive *drive = drives[i].drive;
         bool format_counts = drive->format != NULL && !compute_drive_has_volume(drive);
-        volumes[i] = (struct compute_volume){.path = drive->file,
-                                             .format = format_counts ? drive->format : "raw",
-                                             .block = is_block_device(domain, drives[i].name)};
+        volumes[i] =
+            (struct compute_volume){.path = drive->file,
+                                    .format = format_counts ? drive->format : "raw",
+                                    .block = is_block_device(domain, drives[i].name),
+                                    .medium = find_chosen_medium(now, domain, drives[i].name, &arena)};
         (void)atl_copy(volumes[i].name, sizeof volumes[i].name, drives[i].name);
     }
     for (size_t i = 0; i < config->n_net; i++)
@@ -77,7 +98,8 @@ static void build_reference_xml(const Atoll__Qemu__V1__Config *config, const cha
     for (uint32_t index = 0; index < NETS_MAX; index++) /* the domain does not have the settings of ports */
         describe_port(compute_vm_ports(config, 0, atl_arena_format(&arena, "net%" PRIu32, index), &arena),
                       &xml->out);
-    atl_buf_printf(&xml->out, "%d\n", config->freeze); /* an argument of the start */
+    atl_buf_printf(&xml->out, "%d\n", config->freeze);        /* an argument of the start */
+    atl_buf_printf(&xml->out, "%d\n", config->has_allow_ksm); /* its default depends on the VM's pool */
 }
 
 bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right,
@@ -85,8 +107,8 @@ bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu_
 {
     COMPUTE_XML_AT_EXIT struct compute_xml one = {0};
     COMPUTE_XML_AT_EXIT struct compute_xml other = {0};
-    build_reference_xml(left, domain, &one);
-    build_reference_xml(right, domain, &other);
+    build_reference_xml(left, left, domain, &one);
+    build_reference_xml(right, left, domain, &other);
     return strcmp(one.out.data, other.out.data) == 0;
 }
 

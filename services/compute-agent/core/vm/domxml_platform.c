@@ -138,9 +138,10 @@ void compute_dimm_xml(uint64_t below_mib, uint64_t size_mib, struct compute_xml 
     compute_xml_end(xml);
 }
 
-static void memory_backing(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+static void memory_backing(const struct compute_guest *guest, struct compute_xml *xml)
 {
-    bool no_merging = config->has_allow_ksm && !config->allow_ksm;
+    const Atoll__Qemu__V1__Config *config = guest->config;
+    const bool no_merging = config->has_allow_ksm ? !config->allow_ksm : guest->machine->is_in_pool;
     if (config->hugepages == NULL && config->n_virtiofs == 0 && !no_merging)
         return;
     compute_xml_begin(xml, "memoryBacking");
@@ -201,7 +202,7 @@ void compute_xml_platform(const struct compute_guest *guest, struct compute_xml 
     uint64_t twice = 2 * compute_memory_mib(config);
     if (compute_can_hotplug_memory(config))
         write_mib(xml, "maxMemory", "MiB", twice > MEMORY_LIMIT_MIB ? twice : MEMORY_LIMIT_MIB);
-    memory_backing(config, xml);
+    memory_backing(guest, xml);
     memory_encryption(config->amd_sev, guest->arena, xml);
     sleep_states(config->machine, xml);
 }

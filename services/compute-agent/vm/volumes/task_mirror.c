@@ -7,6 +7,8 @@
 #include "pure/foreign.h"
 #include "pure/text.h"
 #include "task/wait.h"
+#include "vm/mirror_room.h"
+#include "vm/qmp.h"
 #include "vm/volumes/operation.h"
 
 static const atl_ns poll_period = 50 * ATL_MS;
@@ -42,23 +44,44 @@ static bool ignores_discard(const struct compute_disk *disk)
 }
 
 /*
- * The new volume inherits `discard` from the disk. Without it, QEMU would allocate each hole of a raw image.
- * So the mirror starts with the lowest speed, and goes on when the volume accepts discards.
+ * Starts a mirror whose new volume needs other settings than it inherits from the disk. The mirror has the
+ * lowest speed until then. A raw image without discards would get each hole allocated, and a qcow2 image must
+ * not keep the detect-zeroes of a raw one.
  */
-static enum atl_code start_sparse_mirror(struct compute_vm_task *worker, const char *drive,
-                                         const struct compute_mirror *mirror, struct atl_error *err)
+static enum atl_code start_tuned_mirror(struct compute_vm_task *worker, const char *drive,
+                                        const struct compute_mirror *mirror, const char *zeroes,
+                                        struct atl_error *err)
 {
     const struct compute_volume_driver *driver = worker->driver->volumes;
+    const bool is_for_holes = atl_text_is(mirror->volume->format, "raw");
     struct compute_mirror slow = *mirror;
     struct atl_error cause = {0};
     slow.limit_bytes_s = 1;
     ATL_TRY(driver->mirror(worker->hypervisor, worker->spec->vmid, &slow, err));
-    worker->has_sparse_mirror = driver->set_mirror_discard(worker->hypervisor, worker->spec->vmid,
-                                                           mirror->target, true, &cause) == ATL_OK;
-    if (!worker->has_sparse_mirror)
+    if (driver->tune_mirror(worker->hypervisor, worker->spec->vmid, mirror->target, true, zeroes, &cause) ==
+        ATL_OK)
+        worker->has_sparse_mirror = is_for_holes;
+    else if (is_for_holes)
         atl_task_warn(worker->task, "%s: the copy takes the disk's full size: %s", drive, cause.text);
+    else
+        return atl_fail_at(err, cause.code, NULL, drive, cause.text, cause.coding);
     return driver->limit_mirror(worker->hypervisor, worker->spec->vmid, mirror->target, mirror->limit_bytes_s,
                                 err);
+}
+
+/* Returns the detect-zeroes that the new volume needs in place of the disk's, or NULL. */
+static enum atl_code choose_zeroes(struct compute_vm_task *worker, const struct compute_disk *disk,
+                                   const struct compute_volume *volume, const char **ret_zeroes,
+                                   struct atl_error *err)
+{
+    struct compute_qemu_traits traits;
+    *ret_zeroes = compute_vm_mirror_remedy(disk->drive, volume) == COMPUTE_MIRROR_DISCARDS ? "unmap" : NULL;
+    if (!atl_text_is(volume->format, "qcow2") || disk->drive == NULL || ignores_discard(disk) ||
+        (disk->drive->has_detect_zeroes && !disk->drive->detect_zeroes))
+        return ATL_OK;
+    ATL_TRY(compute_qmp_read_traits(worker, &traits, err));
+    *ret_zeroes = traits.qcow2_unmaps_safely ? NULL : "on";
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const struct compute_disk *disk,
@@ -76,7 +99,8 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     pb_storage_alloc_request_set_format_is_wish(&alloc, request->format == NULL);
     pb_storage_alloc_request_set_may_be_dirty(&alloc, true); /* QEMU writes the zeros too */
 
-    /* A device, or a file system that cannot punch holes, gets the zeros of the whole disk. */
+    ATL_TRY(compute_vm_claim_mirror_room(worker, request->storage, info->size_bytes, err));
+    /* A file system that cannot punch holes gets the zeros of the whole disk. */
     const bool may_fill = atl_text_is(alloc.format, "raw") && ignores_discard(disk);
     ATL_TRY(compute_vm_alloc_volume(worker, &alloc, may_fill ? info->size_bytes : info->used_bytes, ret_volid,
                                     err));
@@ -90,12 +114,10 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
                                           .volume = &volume,
                                           .limit_bytes_s = request->bwlimit_kib_s * 1024};
     atl_task_log(worker->task, "%s: mirroring '%s' to '%s'", disk->name, disk->volid, *ret_volid);
-    if (atl_text_is(volume.format, "raw") && !volume.block && ignores_discard(disk) &&
-        (!disk->drive->has_detect_zeroes || disk->drive->detect_zeroes)) {
-        ATL_TRY(compute_vm_volume_info(worker, *ret_volid, &info, err));
-        if (volume.network != NULL || info->used_bytes < info->size_bytes) /* else it is preallocated */
-            return start_sparse_mirror(worker, disk->name, &mirror, err);
-    }
+    const char *zeroes = NULL;
+    ATL_TRY(choose_zeroes(worker, disk, &volume, &zeroes, err));
+    if (zeroes != NULL)
+        return start_tuned_mirror(worker, disk->name, &mirror, zeroes, err);
     return worker->driver->volumes->mirror(worker->hypervisor, worker->spec->vmid, &mirror, err);
 }
 
@@ -110,6 +132,7 @@ enum atl_code compute_vm_wait_for_mirror(struct compute_vm_task *worker, const c
                                                          &done, err));
         if (done >= 1)
             return ATL_OK;
+        ATL_TRY(compute_vm_watch_mirror_room(worker, err));
         atl_task_progress(worker->task, done, "%s: mirroring", drive);
         atl_task_pause(worker->task, poll_period);
     }
@@ -125,8 +148,8 @@ enum atl_code compute_vm_end_mirror(struct compute_vm_task *worker, const char *
     struct atl_error error = {0};
     const char *target = target_of(worker, drive);
     if (pivot && worker->has_sparse_mirror)
-        ATL_TRY(worker->driver->volumes->set_mirror_discard(worker->hypervisor, worker->spec->vmid, target,
-                                                            false, err));
+        ATL_TRY(worker->driver->volumes->tune_mirror(worker->hypervisor, worker->spec->vmid, target, false,
+                                                     "on", err));
     do {
         if (worker->driver->volumes->end_mirror(worker->hypervisor, worker->spec->vmid, target, pivot,
                                                 &error) == ATL_OK)

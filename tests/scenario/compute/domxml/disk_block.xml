@@ -23,7 +23,7 @@
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <controller type='scsi' index='0' model='lsilogic'/>
     <disk type='block' device='disk'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='native' discard='ignore' detect_zeroes='on'/>
       <source dev='/dev/vg/lv'/>
       <target dev='sda' bus='scsi'/>
       <boot order='1'/>

@@ -31,7 +31,7 @@
       <address type='drive' controller='0' bus='0' target='0' unit='0'/>
     </disk>
     <disk type='block' device='lun'>
-      <driver name='qemu' type='raw' cache='none' io='io_uring' discard='ignore' detect_zeroes='on'/>
+      <driver name='qemu' type='raw' cache='none' io='native' discard='ignore' detect_zeroes='on'/>
       <source dev='/dev/sdb'/>
       <target dev='sda' bus='scsi'/>
       <alias name='ua-scsi0'/>
