@@ -96,10 +96,10 @@ static enum atl_code check_volume(struct compute_op *op, const struct compute_op
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     ATL_TRY(
         compute_guest_call_volume(op->guest, &atl_rpc_storage_v1_Volumes_Path, volume->volid, &info, err));
-    if (info->holds_subvolumes)
+    if (info->holds_subvolumes && op->operation == &compute_snapshot_operation)
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "%s: a snapshot would lack the files in the container's own btrfs subvolumes, and a "
-                        "rollback would lose them; use a backup instead",
+                        "%s: a snapshot would lack the files in the container's own btrfs subvolumes; make a "
+                        "backup instead",
                         volume->name);
     if (info->snapshots != NULL)
         return ATL_OK;
