@@ -63,12 +63,12 @@ class Hangs(unittest.TestCase):
 
     @contextlib.contextmanager
     def hanging(self, pattern: str) -> Iterator[None]:
-        pid = self.find_process(pattern)
-        self.env.run("kill", "-STOP", pid)
+        pids = self.env.run("pgrep", "--full", pattern).stdout.split()
+        self.env.run("kill", "-STOP", *pids)
         try:
             yield
         finally:
-            self.env.run("kill", "-CONT", pid, check=False)
+            self.env.run("kill", "-CONT", *pids, check=False)
 
     def figures(self, kind: str, vmid: int) -> dict[str, Any]:
         return self.env.rest.get(self.env.path(kind, vmid, "status/current"))
@@ -135,9 +135,10 @@ class Hangs(unittest.TestCase):
         env = self.env
         self.do("backup-stores", store="vault", storage="vault", path=Path(env.node.state_dir, "vault"))
         self.addCleanup(env.rest.delete, "/storage/vault", force=1)
+        env.rest.get(env.path("storage/vault/content"))  # starts the server's processes
         with self.hanging("atoll-backup-store serve"):
             self.assert_the_rest_goes_on()
-            wait_for("the inactive storage", 60, lambda: "storage-inactive" in self.diagnose().values())
+            wait_for("the inactive storage", 60, lambda: "vault@inactive" in self.diagnose())
             env.atoll("backup", "list", check=False)
             self.assertLess(timed(lambda: self.assertIn("vault", env.atoll("backup", "list", check=False).stderr)), LIST_S)
         wait_for_api("the backups", 60, lambda: env.rest.get(env.path("storage/vault/content")) == [])
