@@ -20,6 +20,7 @@ enum {
     ATL_STORED_FORMAT_UNWATCHED = 6,   /* all managers of HA know the flag `unwatched` of a heartbeat */
     ATL_STORED_FORMAT_SAFE_REALMS = 6, /* a directory's realm has the safe defaults */
     ATL_STORED_FORMAT_SITE_GUESTS = 6, /* the rules on a guest of a site are bound to its identity */
+    ATL_STORED_FORMAT_SEPARATION = 6,  /* the firewall and the networks have their safe defaults */
 };
 
 /*

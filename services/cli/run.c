@@ -150,27 +150,35 @@ void cli_print_confirmation(const struct cli_args *args, const struct cli_transp
         (void)fputs(text.data, stdout);
 }
 
-bool cli_is_new_position(const struct atl_rpc *rpc, const struct atl_param *param)
+static bool creates_rule(const struct atl_rpc *rpc)
 {
-    return strstr(rpc->name, ".Rules.Create") != NULL && strcmp(param->name, "pos") == 0 &&
-           param->value[0] >= '1' && param->value[0] <= '9';
+    return strstr(rpc->name, "firewall.v1.Rules.Create") != NULL;
 }
 
-/* pvesh and `atoll api` behave like a client of the REST API. */
-static void ignore_new_position(struct cli_args *args)
+bool cli_is_new_position(const struct atl_rpc *rpc, const struct atl_param *param)
 {
+    return creates_rule(rpc) && strcmp(param->name, "pos") == 0 && param->value[0] >= '1' &&
+           param->value[0] <= '9';
+}
+
+/* Enables a new firewall rule. pvesh and `atoll api` behave like a client of the REST API instead. */
+static enum atl_code adapt_new_rule(struct cli_args *args, struct atl_error *err)
+{
+    if (!creates_rule(args->command->rpc))
+        return ATL_OK;
     if (!args->is_link && strcmp(args->noun, "api") != 0)
-        return;
+        return cli_args_value(args, "enable") == NULL ? cli_args_add(args, "enable", "1", err) : ATL_OK;
     for (size_t i = 0; i < args->count; i++)
         if (cli_is_new_position(args->command->rpc, &args->params[i]))
             args->params[i].value = "0";
+    return ATL_OK;
 }
 
 static enum atl_code call_command(struct cli_args *args, const struct cli_transport *transport,
                                   struct atl_arena *arena, struct atl_buf *ret_json,
                                   struct atl_errors *errors, struct atl_error *err)
 {
-    ignore_new_position(args);
+    ATL_TRY(adapt_new_rule(args, err));
     enum atl_code code = cli_backup_begin(args, arena, err);
     if (code == ATL_OK)
         code = cli_fleet_add_key(args, transport, arena, err);

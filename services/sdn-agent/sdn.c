@@ -14,6 +14,7 @@
 #include "io/log.h"
 #include "lease_release.h"
 #include "pure/fnv.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 #include "tree/cache_text.h"
 
@@ -22,6 +23,12 @@
 #define RECONCILE_DELAY     (20 * ATL_MS)
 
 /* --- reading the state --- */
+
+uint32_t sdn_stored_format(const struct sdn *sdn)
+{
+    const struct atl_file *file = atl_tree_cache_get(sdn->tree_cache, ATL_STORED_FORMAT_FILE);
+    return atl_stored_format_read(file != NULL ? file->bytes : NULL, file != NULL ? file->size : 0);
+}
 
 /* Logs the warnings only when they change. */
 static void log_problems(struct sdn *sdn, const struct sdn_bridge_configs *bridge_configs)
@@ -306,7 +313,8 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
     ATL_TRY(open_host(sdn, program->run_dir, program->state_dir, err));
     sdn->tree_cache = atl_tree_cache_open(
         sdn->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "nodes/", "sdn/", "priv/sdn/", ".state/sdn/",
-                                        SDN_ROTATION_PATH, SDN_FIREWALL_PREFIXES, ATL_SEAT_PREFIXES, NULL});
+                                        SDN_ROTATION_PATH, SDN_FIREWALL_PREFIXES, ATL_SEAT_PREFIXES,
+                                        ATL_STORED_FORMAT_FILE, NULL});
     sdn->edits = atl_edits_new(sdn->bus, sdn->tree_cache);
     sdn->authorizer = atl_authorizer_new(sdn->bus, sdn->tree_cache);
     sdn->cluster = atl_cluster_open(&(const struct atl_cluster_options){.bus = sdn->bus,

@@ -244,6 +244,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.life_strict": (STORAGE, "services/storage-worker/"),
     "testbed.firewall": (*FIREWALL, SDN + "core/addresses/", COMPUTE + "guest/claims.", COMPUTE + "core/guest/claims."),
     "testbed.firewall_random": FIREWALL,
+    "component.firewall_defaults": (*FIREWALL, *ZONES, COMPUTE + "guest/firewall.", COMPUTE + "guest/claims.",
+                                    COMPUTE + "guest/tags."),
     "testbed.guests": (COMPUTE + "guest/",),
     "testbed.ha": (*HA, "services/watchdog/"),
     "testbed.healthy": HA,

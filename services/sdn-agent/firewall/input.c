@@ -192,6 +192,7 @@ struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char 
     *input = (struct sdn_fw_input){.cluster = sdn_fw_read(sdn, ATL_FW_CLUSTER, NULL, arena),
                                    .zones = sdn_zones_running(sdn),
                                    .names = firewall->names,
+                                   .format = sdn_stored_format(sdn),
                                    .local_networks = strcmp(node, sdn->node) == 0
                                                          ? sdn_fw_local_networks(sdn, arena)
                                                          : published_by(sdn, node, arena),

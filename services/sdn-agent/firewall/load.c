@@ -11,6 +11,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/fnv.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 
 #define REPAIR_PERIOD (1500 * ATL_MS)
@@ -512,7 +513,7 @@ static void on_file_change(const char *path, const struct atl_file *file, void *
     }
     if ((scope != ATL_FW_GUEST && scope != ATL_FW_SCOPES) || atl_text_begins(path, "sdn/running/") ||
         strcmp(path, "sdn/.version") == 0 || strcmp(path, "corosync.conf") == 0 ||
-        is_facts_of_peer(firewall, path))
+        strcmp(path, ATL_STORED_FORMAT_FILE) == 0 || is_facts_of_peer(firewall, path))
         sdn_fw_outdate(firewall);
     firewall->may_have_new_members |= scope == ATL_FW_SCOPES;
     firewall->has_new_rules |= scope != ATL_FW_SCOPES;

@@ -270,9 +270,10 @@ enum atl_code sdn_fw_rpc_change(struct sdn_firewall *firewall, struct atl_reques
 {
     (void)err;
     if (params->subject == SDN_FW_OF_RULE && atl_request_rpc(request)->verb == ATL_POST &&
-        (params->rule == NULL || !params->rule->has_enable))
-        atl_request_warn(request,
-                         ATL_CODED("rule-disabled", "a new rule is disabled unless you give enable=1"));
+        (params->rule == NULL || !params->rule->has_enable) &&
+        !sdn_fw_new_rule_is_on(params, sdn_stored_format(firewall->sdn)))
+        atl_request_warn(
+            request, ATL_CODED("rule-disabled", "the new rule is disabled, because the call lacks enable=1"));
 
     struct change_op *op = atl_arena_new(atl_request_arena(request), struct change_op);
     *op = (struct change_op){.firewall = firewall, .request = request, .params = params};

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/stored_format.h"
 #include "zones_case.h"
 
 struct atl_fw_file *firewall_case_file(const char *text, const char *path, struct atl_arena *arena)
@@ -43,6 +44,7 @@ struct sdn_fw_input *firewall_case_input(const char *text, struct atl_arena *are
     *input = (struct sdn_fw_input){
         .cluster = firewall_case_file(text, ATL_FW_CLUSTER_PATH, arena),
         .zones = config,
+        .format = ATL_STORED_FORMAT,
         .names = {.protocols = "gre\t47\tGRE\t# tunnels\n", .services = "http\t80/tcp\twww\n"},
         .local_networks = "10.0.0.1/24 fd00::1/64",
         .peers = "10.0.0.1 10.0.0.2",

@@ -1,11 +1,14 @@
 /* The reader and the compiler of the firewall. tests/cluster/test_firewall_random.py sends real packets. */
 #include "atl_test.h"
 
+#include "atoll/firewall/v1/rules.msg.h"
+#include "core/firewall/edit.h"
 #include "core/firewall/explain.h"
 #include "core/firewall/holdings.h"
 #include "core/firewall/nat.h"
 #include "firewall_case.h"
 #include "io/fs.h"
+#include "pure/stored_format.h"
 
 #define FOLDER "services/sdn-agent/tests/"
 #define GUEST  "== firewall/100.fw\n"
@@ -255,9 +258,31 @@ static void test_ids_are_unique_within_each_section(void **state)
     assert_string_equal(atl_fw_section_find(file, ATL_FW_GROUP, "web")->entries[0].name, "r0000001");
 }
 
+static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **state)
+{
+    static const struct {
+        const char *type;
+        const char *action;
+        bool is_on;
+    } cases[] = {
+        {"in", "DROP", true}, {"out", "REJECT", true}, {"in", "ACCEPT", false}, {"group", "drop", false}};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        Atoll__Firewall__V1__Rule rule = pb_firewall_rule();
+        const struct sdn_fw_params params = {.rule = &rule};
+        pb_firewall_rule_set_type(&rule, cases[i].type);
+        pb_firewall_rule_set_action(&rule, cases[i].action);
+        assert_int_equal(sdn_fw_new_rule_is_on(&params, ATL_STORED_FORMAT), cases[i].is_on);
+        assert_false(sdn_fw_new_rule_is_on(&params, ATL_STORED_FORMAT_UNNUMBERED));
+        pb_firewall_rule_set_enable(&rule, !cases[i].is_on);
+        assert_int_equal(sdn_fw_new_rule_is_on(&params, ATL_STORED_FORMAT), !cases[i].is_on);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_new_rule_without_enable_is_on_if_it_refuses),
         cmocka_unit_test(test_connections_end_with_their_holder),
         cmocka_unit_test(test_a_rule_follows_its_card_into_the_bridge),
         cmocka_unit_test(test_a_guest_behind_nat_is_neither_node_nor_management),

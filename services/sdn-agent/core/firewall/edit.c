@@ -7,6 +7,7 @@
 #include "pure/collection.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 
 const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text)
@@ -26,6 +27,17 @@ const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum atl_fw_ke
         [ATL_FW_PROTO] = rule->proto,         [ATL_FW_DPORT] = rule->dport,   [ATL_FW_SPORT] = rule->sport,
         [ATL_FW_ICMP_TYPE] = rule->icmp_type, [ATL_FW_LOG] = rule->log};
     return parts[key];
+}
+
+bool sdn_fw_new_rule_is_on(const struct sdn_fw_params *params, uint32_t format)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Firewall__V1__Rule *rule = params->rule;
+    if (rule == NULL || rule->has_enable)
+        return rule != NULL && rule->enable != 0;
+    const char *action = atl_text_trim(atl_arena_strdup(&arena, rule->action ?: ""));
+    return format >= ATL_STORED_FORMAT_SEPARATION && !atl_text_is(rule->type, "group") &&
+           (strcasecmp(action, "DROP") == 0 || strcasecmp(action, "REJECT") == 0);
 }
 
 static enum atl_fw_part part_of(const struct sdn_fw_request *request)
@@ -225,7 +237,8 @@ static enum atl_code create_rule(struct sdn_fw_request *request, struct atl_fw_s
     struct atl_arena *arena = request->context.arena;
     struct atl_fw_entry entry = {.name = atl_fw_new_id(section, random, arena),
                                  .rule = atl_arena_array(arena, const char *, ATL_FW_KEYS),
-                                 .is_off = true};
+                                 .is_off =
+                                     !sdn_fw_new_rule_is_on(request->params, request->context.input->format)};
     const size_t at = find_new_position(request, section->count);
     ATL_TRY(set_parts(request, &entry, err));
     return check_rule(request, section->part, atl_fw_entry_insert(section, at, &entry, arena), err);

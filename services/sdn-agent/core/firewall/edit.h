@@ -58,6 +58,8 @@ struct sdn_fw_request {
 const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text);
 /* Returns a part of the request's rule as it was given, or NULL. */
 const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum atl_fw_key key);
+/* True if a new rule with these parameters is in force. Without `enable`, only a DROP or a REJECT is. */
+bool sdn_fw_new_rule_is_on(const struct sdn_fw_params *params, uint32_t format);
 /* Finds the section with the request's rules, aliases or entries. Errors: ATL_E_ABSENT a set or group. */
 ATL_MUST_CHECK enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
                                                     struct atl_fw_section **ret_section,

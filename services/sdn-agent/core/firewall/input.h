@@ -53,6 +53,7 @@ struct sdn_fw_input {
     const struct atl_fw_file *cluster;
     const struct sdn_config *zones;
     struct sdn_fw_names names;
+    uint32_t format;            /* of the tree; see pure/stored_format.h */
     const char *local_networks; /* list of the node's management addresses, with their prefixes */
     const char *peers;          /* list of the addresses of the other nodes and the witness */
     const char *served_links;   /* list of the bridges on which the node answers DHCP and DNS */
