@@ -49,10 +49,13 @@ const char *atl_pve_firewall(const char *text, struct atl_arena *arena)
     atl_buf_text(&out, "");
     while (*text != '\0') {
         const size_t length = strcspn(text, "\n");
-        atl_buf_add(&out, text, measure_rule(text, length));
+        const bool is_own = strncmp(text, "needs_switches:", strlen("needs_switches:")) == 0;
+        if (!is_own)
+            atl_buf_add(&out, text, measure_rule(text, length));
         text += length;
-        if (*text == '\n')
-            atl_buf_char(&out, *text++);
+        if (*text == '\n' && !is_own)
+            atl_buf_char(&out, '\n');
+        text += *text == '\n';
     }
     return atl_arena_strdup(arena, out.data);
 }

@@ -7,7 +7,8 @@
 /* Returns the value of a guest's setting as Proxmox VE needs it, or NULL if the line must be left out. */
 const char *atl_pve_setting(const char *key, const char *value, struct atl_arena *arena);
 
-/* Returns a file of the firewall without the ids of its rules, which Proxmox VE would show as comments. */
+/* Returns a file of the firewall without the ids of its rules and the option needs_switches, which are
+ * Atoll's own. */
 const char *atl_pve_firewall(const char *text, struct atl_arena *arena);
 
 struct atl_pve_volume {

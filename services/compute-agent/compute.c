@@ -38,6 +38,7 @@
 #include "pure/guest_owner.h"
 #include "pure/replica_record.h"
 #include "pure/retired.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 #include "pure/ties.h"
 #include "replica/replica.h"
@@ -170,6 +171,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     "datacenter.cfg",
                                     "ha/resources.cfg",
                                     "firewall/",
+                                    ATL_STORED_FORMAT_FILE,
                                     "mapping/",
                                     "virtual-guest/",
                                     "sdn/vnets.cfg",

@@ -189,16 +189,18 @@ class Firewall(VnetCase):
             server.stdout.readline()
             yield connect, send
 
-    def test_01_a_guest_needs_three_switches(self) -> None:
+    def test_01_each_of_three_switches_opens_a_guest(self) -> None:
         self.create("zones", zone="red", type="vxlan")
         self.create("vnets", vnet="red1", zone="red", tag=11)
         self.apply()
         self.container(1, 201, "bridge=red1,ip=10.30.0.1/24,ip6=fd30::1/64")
         self.container(2, 202, "bridge=red1,ip=10.30.0.2/24,ip6=fd30::2/64")
         net = self.rest.get("/nodes/n1/lxc/201/config")["net0"]
+        self.rest.put(f"{CLUSTER}/options", enable=0)
+        self.rest.put("/nodes/n1/lxc/201/config", net0=net + ",firewall=0")
         for cause, switch in (("of the cluster is off", lambda: self.rest.put(f"{CLUSTER}/options", enable=1)),
                               ("of the guest is off", lambda: self.rest.put(f"{WEB}/options", enable=1)),
-                              ("net0 lacks firewall=1",
+                              ("net0 has firewall=0",
                                lambda: self.rest.put("/nodes/n1/lxc/201/config", net0=net + ",firewall=1"))):
             self.assertIn(cause, self.rest.get(f"{WEB}/status")["message"])
             self.assertEqual(self.connect("10.30.0.1", 22), "refused")
@@ -362,7 +364,7 @@ class Firewall(VnetCase):
     def test_08_a_port_on_open_vswitch_is_filtered(self) -> None:
         self.sh(1, SWITCH)
         self.container(1, 203, "bridge=ovs0,tag=5,ip=10.31.0.3/24")
-        self.rest.put("/nodes/n1/lxc/201/config", net1="name=lan1,bridge=ovs0,tag=5,ip=10.31.0.1/24,firewall=1")
+        self.rest.put("/nodes/n1/lxc/201/config", net1="name=lan1,bridge=ovs0,tag=5,ip=10.31.0.1/24")
         self.wait_to_reach(203, "10.31.0.1")
         self.rest.put(f"{WEB}/rules/0", iface="net0")
         self.assertFalse(self.reaches(203, "10.31.0.1"))

@@ -109,7 +109,8 @@ class ImportHost(unittest.TestCase):
         self.source.wait(self.source.post(f"{path}/snapshot", snapname="first"))
         self.source.post("/cluster/firewall/ipset", name="office")
         self.source.post("/cluster/firewall/ipset/office", cidr="192.0.2.0/24")
-        self.source.post(f"{path}/firewall/rules", type="in", action="DROP", macro="SSH", source="+dc/office", comment="no")
+        self.source.post(f"{path}/firewall/rules", type="in", action="DROP", macro="SSH", source="+dc/office", comment="no",
+                         enable=0)
         self.assertIn("destroying VM 102 on the source destroys them", self.move(102, "--timeout", "1", "--force-stop"))
         self.assert_moved("qemu/102")
         old, new = self.source.get(f"{path}/config"), self.target.get("/nodes/n2/qemu/102/config")

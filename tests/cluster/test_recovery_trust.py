@@ -88,7 +88,7 @@ class Trust(ApiCase):
 
     def test_2_the_check_names_each_difference(self) -> None:
         self.far.put("/cluster/firewall/options", enable=1, policy_in="ACCEPT")
-        self.far.put(f"/nodes/n2/qemu/{DB}/firewall/options", enable=1)
+        self.far.put(f"/nodes/n2/qemu/{DB}/firewall/options", enable=1, needs_switches=1)
         log = self.perform("check")
         for text in (f"guest {DB} loses its firewall", "bob@pve has the role PVEVMAdmin on the pool shop only here"):
             self.assertIn(text, log)

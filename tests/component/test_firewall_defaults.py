@@ -1,12 +1,89 @@
 #!/usr/bin/python3
 """With the default settings, the firewall filters what it is asked to, and tenants stay apart."""
+import shlex
 import unittest
+from typing import Any
 
 import support_path  # noqa: F401
 from support.cases import NodeCase
 
+CLUSTER = "/cluster/firewall"
+
 
 class FirewallDefaults(NodeCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.env.set_up_storage()
+        cls.rest.post("/storage", storage="dumps", type="dir", path=f"{cls.env.node.state_dir}/dumps", content="backup")
+
+    def container(self, vmid: int, net: str, start: bool = True, **settings: Any) -> str:
+        """Returns the path of the new container."""
+        path = self.env.path("lxc", vmid)
+        self.env.make_ct(vmid, start, net0=f"name=eth0,{net}", **settings)
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(path, force=1, purge=1)))
+        return path
+
+    def run_in(self, vmid: int, script: str) -> str:
+        """Runs the script with the programs of the node, in the network of the container."""
+        return self.shell(f"nsenter -n -t {self.status('lxc', vmid)['pid']} sh -c {shlex.quote(script)}").strip()
+
+    def connect(self, vmid: int, address: str, gateway: str = "") -> None:
+        self.run_in(vmid, f"ip link set eth0 up; ip address add {address}/24 dev eth0"
+                          + (f"; ip route add default via {gateway}" if gateway else ""))
+
+    def reaches(self, vmid: int, address: str) -> bool:
+        return self.run_in(vmid, f"ping -c 1 -W 1 {address} >/dev/null 2>&1; echo $?") == "0"
+
+    def exemptions(self) -> str:
+        return str(self.env.atoll("doctor", check=False).stdout)
+
+    def test_the_switch_of_a_guest_is_enough(self) -> None:
+        guest = self.container(100, "bridge=vmbr0,ip=manual")
+        self.container(101, "bridge=vmbr0,ip=manual")
+        self.connect(100, "192.0.2.1")
+        self.connect(101, "192.0.2.2")
+        net = self.config("lxc", 100)["net0"]
+        self.assertTrue(self.reaches(101, "192.0.2.1"))
+        self.rest.put(f"{guest}/firewall/options", enable=1)
+        self.assertEqual((self.reaches(101, "192.0.2.1"), self.reaches(100, "192.0.2.2")), (False, True))
+        self.assertEqual(self.rest.get(f"{guest}/firewall/status")["state"], "protected")
+        self.assertEqual(self.rest.get(self.env.path("firewall", "status"))["state"], "off")
+        for path, opening, closing in ((f"{guest}/config", {"net0": net + ",firewall=0"}, {"net0": net + ",rate=10"}),
+                                       (f"{CLUSTER}/options", {"enable": 0}, {"delete": "enable"}),
+                                       (f"{guest}/firewall/options", {"needs_switches": 1}, {"delete": "needs_switches"})):
+            self.rest.put(path, **opening)
+            self.assertTrue(self.reaches(101, "192.0.2.1"), opening)
+            self.assertEqual("needs_switches" in self.exemptions(), "needs_switches" in opening)
+            self.rest.put(path, **closing)
+            self.assertFalse(self.reaches(101, "192.0.2.1"), closing)
+        self.rest.put(f"{guest}/firewall/options", enable=0)
+        self.assertNotIn("atoll_firewall", self.shell("nft list tables"))
+
+    def test_a_rollback_and_a_restore_keep_the_firewall_on(self) -> None:
+        self.container(110, "bridge=vmbr0,firewall=0", start=False)
+        self.task("qemu", vmid=111, memory=64, net0="virtio,bridge=vmbr0,firewall=0")
+        for kind, vmid in (("lxc", 110), ("qemu", 111)):
+            guest = self.env.path(kind, vmid)
+            self.rest.put(f"{guest}/firewall/options", enable=0)
+            self.task(f"{kind}/{vmid}/snapshot", snapname="open")
+            self.back_up(vmid, "dumps")
+            backup = self.volumes("dumps", vmid=vmid)[0]
+            source = {"archive": backup} if kind == "qemu" else {"ostemplate": backup, "restore": 1, "storage": "local"}
+            self.rest.put(f"{guest}/config", net0=self.config(kind, vmid)["net0"].replace(",firewall=0", ""))
+            self.rest.put(f"{guest}/firewall/options", enable=1)
+            self.task(f"{kind}/{vmid}/snapshot/open/rollback")
+            self.assertEqual(self.rest.get(f"{guest}/firewall/status")["state"], "protected")
+            for choice, state in (({}, "protected"), ({"keep-firewall": 0}, "off")):
+                self.task(kind, vmid=vmid, force=1, **source, **choice)
+                self.assertEqual(self.rest.get(f"{guest}/firewall/status")["state"], state)
+
+    def test_a_protected_guest_cannot_arrive_where_the_firewall_is_off(self) -> None:
+        self.rest.put(f"{CLUSTER}/options", enable=0)
+        self.addCleanup(self.rest.put, f"{CLUSTER}/options", delete="enable")
+        self.refused(500, "would lose its firewall", self.rest.post, self.env.path("qemu", 120, "incoming"),
+                     config="memory: 64\n", firewall="[OPTIONS]\nenable: 1\n")
+
     def test_a_new_rule_that_refuses_is_in_force(self) -> None:
         place = self.env.path("firewall", "rules")
         for action in ("DROP", "REJECT", "ACCEPT"):

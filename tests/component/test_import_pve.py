@@ -156,7 +156,7 @@ class Life(ImportCase):
                 rest.wait(rest.call(verb, path(place), params))
         self.assertEqual([row["state"] for row in rest.get("/cluster/ha/resources")], ["ignored"])
         self.assertEqual([row["enabled"] for row in rest.get("/cluster/backup")], [0, 0])
-        self.assertEqual(rest.get("/cluster/firewall/options")["enable"], 0)
+        self.assertNotIn("enable", rest.get("/cluster/firewall/options"))
 
     def check_the_accounts(self) -> None:
         guest = Rest(self.env.node.url, self.env.ca)

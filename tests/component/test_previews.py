@@ -421,12 +421,16 @@ class Answers(PreviewCase):
     def test_a_rollback_and_a_restore_name_the_firewall_first(self) -> None:
         for kind in ("qemu", "lxc"):
             self.make(kind)
+            net = self.config(kind, ID)["net0"]
+            self.rest.put(self.env.path(kind, ID, "config"), net0=net + ",firewall=0")
             source = restore_of(kind, self.save())
             self.task(f"{kind}/{ID}/snapshot", snapname="old")
-            self.rest.put(self.env.path(kind, ID, "config"), net0=self.config(kind, ID)["net0"] + ",firewall=1", tags="web",
+            self.rest.put(self.env.path(kind, ID, "config"), net0=net + ",firewall=1", tags="web",
                           onboot=1, **({"cipassword": "a secret"} if kind == "qemu" else {}))
             rollback = f"{kind}/{ID}/snapshot/old/rollback"
-            for preview in (self.preview("POST", rollback), self.preview("POST", kind, vmid=ID, force=1, **source)):
+            saved = {"keep-firewall": 0}
+            for preview in (self.preview("POST", rollback, **saved),
+                            self.preview("POST", kind, vmid=ID, force=1, **source, **saved)):
                 self.assertEqual(codes(preview, "changes")[0], "firewall-off net0")
                 self.assertCountEqual(codes(preview, "changes")[1:3], ["setting net0", "setting tags"])
                 self.assertCountEqual([code for code in codes(preview, "changes")[3:] if code.startswith("setting")],
@@ -437,7 +441,6 @@ class Answers(PreviewCase):
             self.assertEqual((kept["lost"], [item["source"] for item in kept["recoverable"]]), ([], ["snapshot"]), kept)
 
             for path, params in ((rollback, {}), (kind, {"vmid": ID, "force": 1, **source})):
-                params["keep-firewall"] = 1
                 self.assertNotIn("net0", str(codes(self.preview("POST", path, **params), "changes")))
                 self.task(path, **params)
                 self.assertIn("firewall=1", self.config(kind, ID)["net0"])

@@ -62,7 +62,8 @@ class Firewall(NetworkCase):
 
     def test_a_guest_names_the_switches_that_are_off(self) -> None:
         page = self.page
-        place = self.make_guest(100, "web", net1="virtio,bridge=vmbr0")
+        self.rest.put(f"{CLUSTER}/options", enable=0)
+        place = self.make_guest(100, "web", net0="virtio,bridge=vmbr0,firewall=0", net1="virtio,bridge=vmbr0,firewall=0")
         page.open("/guest/100")
         page.press("Firewall", ".tabs")
         page.find(".fw-status h2", "This guest is not protected")
@@ -249,7 +250,7 @@ class Firewall(NetworkCase):
         page, env = self.page, self.env
         env.set_up_storage()
         env.run("ip", "address", "add", "192.0.2.1/24", "dev", "vmbr0")
-        env.make_ct(200, net0="name=eth0,bridge=vmbr0,ip=192.0.2.2/24")
+        env.make_ct(200, net0="name=eth0,bridge=vmbr0,ip=192.0.2.2/24,firewall=0")
         self.addCleanup(lambda: self.rest.wait(self.rest.delete(env.path("lxc", 200), force=1)))
         self.rest.put(f"{CLUSTER}/options", enable=1)
         self.rest.put(env.path("lxc", 200, "firewall", "options"), enable=1)
@@ -319,7 +320,7 @@ class Firewall(NetworkCase):
         page, rest = self.page, self.rest
         self.env.set_up_storage()
         for vmid in (110, 111):
-            self.env.make_ct(vmid)
+            self.env.make_ct(vmid, net0="name=eth0,bridge=vmbr0,ip=dhcp,firewall=0")
             self.addCleanup(lambda path=self.env.path("lxc", vmid): rest.wait(rest.delete(path, force=1)))
         options = self.env.path("lxc", 110, "firewall", "options")
         rest.put(f"{CLUSTER}/options", enable=1)
@@ -373,6 +374,7 @@ class Firewall(NetworkCase):
 
     def test_a_tenant_changes_only_the_own_guest(self) -> None:
         page = self.page
+        self.rest.put(f"{CLUSTER}/options", enable=0)
         place = self.make_guest(103, "own")
         self.make_user("ann@pve", {"/vms/103": "PVEVMAdmin"})
         page.log_in("ann@pve", PASSWORD)

@@ -19,6 +19,7 @@
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
 #include "guest/create.h"
+#include "guest/firewall.h"
 #include "io/random.h"
 #include "pure/pack.h"
 #include "pure/tags.h"
@@ -172,6 +173,7 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
 {
     uint8_t random[COMPUTE_CT_RANDOM];
     const Atoll__Lxc__V1__CreateRequest given = op->create;
+    const struct compute_net_switches turned_off = compute_ct_net_switches(given.config);
     const struct compute_ct_restore restore = {.text = saved,
                                                .request = &given,
                                                .present = op->replaces ? op->present.now->config : NULL,
@@ -189,8 +191,9 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     if (op->replaces && !restore.keeps_raw)
         keep_host_settings(op, &doc);
     Atoll__Lxc__V1__Config *config = op->create.config = doc.now->config;
-    if (op->replaces && given.keep_firewall)
-        compute_ct_filter_nets(config, compute_ct_filtered_nets(op->present.now->config));
+    if (op->replaces && (!given.has_keep_firewall || given.keep_firewall))
+        compute_ct_keep_firewall(config, compute_net_switches_except(
+                                             compute_ct_net_switches(op->present.now->config), turned_off));
     if (given.config == NULL || given.config->startup == NULL)
         config->startup = compute_choose_restored_startup(
             op->module->compute, op->request, false, op->replaces ? op->present.now->config->startup : NULL,
@@ -252,6 +255,9 @@ static void on_twins_searched(void *user)
         atl_request_warn(
             op->request,
             ATL_CODED("rules-not-restored", "the firewall rules are not restored without VM.Config.Network"));
+    if (op->replaces && (!op->create.has_keep_firewall || op->create.keep_firewall))
+        op->spec->firewall =
+            compute_firewall_keep_on(op->module->compute, op->create.vmid, op->spec->firewall, op->arena);
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
     list.vmid = op->create.vmid;
     call_storage(op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, on_volume_list);

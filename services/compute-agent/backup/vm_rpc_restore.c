@@ -14,6 +14,7 @@
 #include "core/vm/request.h"
 #include "core/vm/restore.h"
 #include "guest/create.h"
+#include "guest/firewall.h"
 #include "guest/ha.h"
 #include "pure/cluster_options.h"
 #include "pure/text.h"
@@ -56,9 +57,17 @@ static enum atl_code check_allocate(const struct restore_op *op, struct atl_erro
     return require_privilege(op, "VM.Allocate", err);
 }
 
+static bool keeps_firewall(const struct restore_op *op)
+{
+    return op->present != NULL && (!op->in->has_keep_firewall || op->in->keep_firewall);
+}
+
 /* VM.Backup alone does not allow changing the firewall. */
 static void check_firewall(const struct restore_op *op)
 {
+    if (keeps_firewall(op))
+        op->plan.restore->firewall = compute_firewall_keep_on(
+            op->qemu->compute, op->in->vmid, op->plan.restore->firewall, atl_request_arena(op->request));
     if (op->present == NULL || op->plan.restore->firewall == NULL ||
         require_privilege(op, "VM.Allocate", NULL) == ATL_OK ||
         require_privilege(op, "VM.Config.Network", NULL) == ATL_OK)
@@ -140,8 +149,10 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
     Atoll__Qemu__V1__CreateRequest whole = *op->in;
     whole.config = op->plan.config;
     keep_host_settings(op);
-    if (op->present != NULL && op->in->keep_firewall)
-        compute_vm_filter_nets(whole.config, compute_vm_filtered_nets(op->present));
+    if (keeps_firewall(op))
+        compute_vm_keep_firewall(whole.config,
+                                 compute_net_switches_except(compute_vm_net_switches(op->present),
+                                                             compute_vm_net_switches(op->in->config)));
     ATL_TRY(compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, op->present, whole.config,
                                                err));
     if (op->present == NULL)

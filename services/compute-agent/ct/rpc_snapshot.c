@@ -121,7 +121,7 @@ enum atl_code compute_ct_rpc_roll_back(struct compute_ct_module *module, struct 
     if (spec == NULL)
         return ATL_OK;
     ATL_TRY(check_rollback(module, request, in, err));
-    spec->has_keeps_firewall = spec->keeps_firewall = in->keep_firewall;
+    spec->has_keeps_firewall = spec->keeps_firewall = !in->has_keep_firewall || in->keep_firewall;
     ATL_TRY(compute_keep_current_plan(module->compute, request, in, &spec->keeps_current_as, err));
     pb_lxc_task_spec_set_restart(spec, in->start);
     compute_ct_start_task(module, request, "vzrollback", spec);

@@ -142,10 +142,10 @@ static void remove_section(struct compute_op *op)
 static void roll_back_file(struct compute_op *op)
 {
     struct compute_ct_task *worker = op->worker;
-    const uint64_t filtered =
-        worker->spec->keeps_firewall ? compute_ct_filtered_nets(worker->doc.now->config) : 0;
+    const struct compute_net_switches kept =
+        compute_ct_net_switches(worker->spec->keeps_firewall ? worker->doc.now->config : NULL);
     compute_ct_roll_back(&worker->doc, op->snapname);
-    compute_ct_filter_nets(worker->doc.now->config, filtered);
+    compute_ct_keep_firewall(worker->doc.now->config, kept);
 }
 
 const struct compute_snapshot_hooks compute_ct_snapshot_hooks = {.check = check_snapshot,

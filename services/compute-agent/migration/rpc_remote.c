@@ -14,6 +14,7 @@
 #include "ct/ct.h"
 #include "guest/cleanup.h"
 #include "guest/create.h"
+#include "guest/firewall.h"
 #include "guest/ha.h"
 #include "migration/module.h"
 #include "migration/remote.h"
@@ -178,6 +179,8 @@ static enum atl_code check_incoming(const struct incoming_op *op, struct atl_err
         return atl_fail(err, ATL_E_INVALID, "volume",
                         "the configuration names %zu volumes, but %zu are given", guest.volume_count,
                         op->in.n_volume);
+    if (op->in.firewall != NULL && !op->in.unfiltered)
+        ATL_TRY(compute_firewall_check_arrival(compute, op->in.vmid, op->in.firewall, err));
 
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < op->in.n_volume; i++)

@@ -11,6 +11,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "ct/task.h"
 #include "guest/crash.h"
+#include "guest/firewall.h"
 #include "guest/task_bin.h"
 #include "migration/module.h"
 #include "migration/remote.h"
@@ -135,15 +136,26 @@ static enum atl_code connect_target(struct source *source, struct atl_error *err
     return code;
 }
 
+static enum atl_code add_firewall(struct source *source, struct atl_error *err)
+{
+    char *firewall = NULL;
+    bool is_idle = false;
+    ATL_TRY(compute_guest_read_firewall(source->task, &firewall, err));
+    if (firewall == NULL)
+        return ATL_OK;
+    ATL_TRY(compute_firewall_is_idle(source->task, firewall, &is_idle, err));
+    atl_peer_param(source->peer, "firewall", firewall);
+    if (is_idle)
+        atl_peer_param(source->peer, "unfiltered", "1");
+    return ATL_OK;
+}
+
 static enum atl_code start_target(struct source *source, bool start, struct atl_error *err)
 {
     struct atl_arena *arena = source->task->arena;
     struct compute_remote_guest copy;
-    char *firewall = NULL;
     ATL_TRY(parse_file(source, &copy, err));
-    ATL_TRY(compute_guest_read_firewall(source->task, &firewall, err));
-    if (firewall != NULL)
-        atl_peer_param(source->peer, "firewall", firewall);
+    ATL_TRY(add_firewall(source, err));
     for (char ***bridge = compute_remote_bridges(&copy); *bridge != NULL; bridge++)
         **bridge = atl_arena_strdup(arena, atl_storage_map(source->spec->target->bridge, **bridge, arena));
 

@@ -32,7 +32,7 @@ Atoll__Network__V1__Connections *compute_move_read_connections(struct compute_vm
     const Atoll__Network__V1__PortsRequest *ports =
         compute_vm_task_ports(worker, worker->file.main->config, NULL);
     for (size_t i = 0; i < ports->n_nic; i++)
-        if (ports->nic[i]->firewall)
+        if (ports->nic[i]->firewall || !ports->nic[i]->has_firewall)
             return call_tracking(worker, &atl_rpc_network_v1_Tracking_List, NULL);
     return NULL;
 }

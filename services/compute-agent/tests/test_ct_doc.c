@@ -332,12 +332,13 @@ static void unchanged_values_do_not_become_pending(void **state)
         {"features", "nesting=0"},
         {"rootfs", "local:101/vm-101-disk-0.raw,size=8G"},
         {"mp0", "mp=/srv,volume=local:101/vm-101-disk-1.raw,ro=0"},
-        {"net0", "bridge=vmbr0,name=eth0,firewall=0"},
+        {"net0", "bridge=vmbr0,name=eth0,link_down=0"},
         {"net0", "name=eth0,bridge=vmbr0,hwaddr=bc:24:11:00:00:01,type=veth"}};
     static const char *const other[][3] = {{"hostname", "cu"},
                                            {"tty", "3"},
                                            {"features", "nesting=1"},
                                            {"net0", "name=eth0,bridge=vmbr1"},
+                                           {"net0", "name=eth0,bridge=vmbr0,firewall=0"},
                                            {"net0", "name=eth0"}};
     struct given given;
     for (size_t i = 0; i < ATL_COUNT(same); i++) {

@@ -20,8 +20,8 @@ static Atoll__Qemu__V1__Config *config_with(const char *net, const char *ipconfi
 
 static void each_part_of_an_interface_affects_a_running_vm(void **state)
 {
-    static const char *const parts[] = {"firewall=1", "link_down=1", "mtu=1400",
-                                        "rate=2",     "tag=5",       "trunks=7"};
+    static const char *const parts[] = {"firewall=0", "firewall=1", "link_down=1", "mtu=1400",
+                                        "rate=2",     "tag=5",      "trunks=7"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Qemu__V1__Config *plain = config_with(NET, NULL, &arena);
     (void)state;
@@ -29,7 +29,7 @@ static void each_part_of_an_interface_affects_a_running_vm(void **state)
         if (compute_domain_same(
                 plain, config_with(atl_arena_format(&arena, NET ",%s", parts[i]), NULL, &arena), NULL))
             fail_msg("%s has no effect", parts[i]);
-    assert_true(compute_domain_same(plain, config_with(NET ",firewall=0", NULL, &arena), NULL));
+    assert_true(compute_domain_same(plain, config_with(NET ",link_down=0", NULL, &arena), NULL));
 }
 
 /* Returns the settings that claim something of the reservation of fd00::5. */

@@ -1,6 +1,7 @@
 atl_unit_test(test_config_tree test_config_tree.c LIBS config_store_core)
 atl_unit_test(test_config_faults test_config_faults.c LIBS config_store_core)
 atl_unit_test(test_config_datacenter test_config_datacenter.c LIBS config_store_core)
+atl_unit_test(test_config_exemptions test_config_exemptions.c LIBS config_store_core)
 atl_unit_test(test_config_plan test_config_plan.c LIBS config_store_core)
 atl_unit_test(test_config_ha_guard test_config_ha_guard.c LIBS config_store_core)
 atl_unit_test(test_config_space test_config_space.c LIBS config_store_core)

@@ -128,6 +128,26 @@ static void a_user_of_this_cluster_gets_only_the_fields_that_it_lacks(void **sta
     assert_null(strstr(report, "mail-to-root"));
 }
 
+static void an_import_neither_begins_nor_ends_the_filtering_of_a_guest(void **state)
+{
+    static const char guest[] =
+        "==> nodes/pve1/qemu-server/100.conf\n"
+        "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1\n==> firewall/100.fw\n[OPTIONS]\nenable: 1\n";
+    (void)state;
+    for (int is_on = 0; is_on <= 1; is_on++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        import_rig_init(&rig, "");
+        const char *files = atl_arena_format(
+            &rig.arena, "%s==> firewall/cluster.fw\n[OPTIONS]\nenable: %d\npolicy_in: REJECT\n", guest,
+            is_on);
+        (void)plan(&rig, files);
+        assert_int_equal(strstr(text_of(&rig, "firewall/100.fw"), "needs_switches: 1") == NULL, is_on);
+        assert_null(strstr(text_of(&rig, "firewall/cluster.fw"), "enable"));
+        (void)plan(&rig, files);
+        assert_int_equal(rig.changes.count, 0);
+    }
+}
+
 static void a_backup_key_is_never_lost_or_replaced(void **state)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
@@ -434,6 +454,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(old_spellings_are_converted),
+        cmocka_unit_test(an_import_neither_begins_nor_ends_the_filtering_of_a_guest),
         cmocka_unit_test(nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster),
         cmocka_unit_test(a_user_of_this_cluster_gets_only_the_fields_that_it_lacks),
         cmocka_unit_test(a_backup_key_is_never_lost_or_replaced),

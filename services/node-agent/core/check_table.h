@@ -77,6 +77,15 @@ static const struct node_check node_disk_failing = {
     .remedy = "Check that its data has a backup, and replace the disk.",
 };
 
+static const struct node_check node_exempt_switches = {
+    .code = "exempt-switches",
+    .kind = "exemption",
+    .text = "An upgrade or import has left these guests and vnets unfiltered wherever the cluster or an "
+            "interface lacks its firewall switch: {1}.",
+    .remedy = "Check their rules, and give firewall=0 to each interface that must stay open. Then delete "
+              "their firewall option needs_switches.",
+};
+
 static const struct node_check node_firewall_suspended = {
     .code = "firewall-suspended",
     .kind = "firewall",

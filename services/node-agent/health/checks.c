@@ -5,8 +5,6 @@
 #include <sys/timex.h>
 #include <time.h>
 
-#include "atoll/firewall/v1/common.msg.h"
-#include "atoll/firewall/v1/firewall.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/node.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
@@ -356,19 +354,6 @@ static enum atl_code check_updates(struct atl_oneshot *call, struct node_checks 
     return ATL_OK;
 }
 
-static enum atl_code check_firewall(struct atl_oneshot *call, struct node_checks *checks,
-                                    struct atl_error *err)
-{
-    Atoll__Firewall__V1__NodeRequest request = pb_firewall_node_request();
-    const void *output = NULL;
-    pb_firewall_node_request_set_node(&request, call->node);
-    ATL_TRY(atl_oneshot_call(call, &atl_rpc_firewall_v1_Firewall_GetStatusNode, &request.base, &output, err));
-    const Atoll__Firewall__V1__Status *status = output;
-    if (status->suspended && status->cluster_enabled)
-        node_add_finding(&checks->own, &(struct node_finding){.check = &node_firewall_suspended});
-    return ATL_OK;
-}
-
 /* The warning about a service that is down or silent stands for the checks that need it. */
 static bool is_explained(const struct node_checks *checks, const struct atl_error *error)
 {
@@ -411,8 +396,9 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {.kind = "certificate", .run = check_certificate},
         {.kind = "notification", .run = check_notifications},
         {.kind = "repository", .run = check_repositories},
-        {.kind = "firewall", .run = check_firewall},
         {.kind = "realm", .run = node_check_realms},
+        {.kind = "firewall", .run = node_check_firewall},
+        {.kind = "exemption", .run = node_check_exemptions},
         {.kind = "site", .run = node_check_sites},
         {.kind = "fleet", .run = node_check_fleets},
         {.kind = "recovery", .run = node_check_plans},

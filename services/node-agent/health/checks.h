@@ -94,6 +94,10 @@ ATL_MUST_CHECK enum atl_code node_check_packages(struct atl_oneshot *call, struc
                                                  struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_realms(struct atl_oneshot *call, struct node_checks *checks,
                                                struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_check_firewall(struct atl_oneshot *call, struct node_checks *checks,
+                                                 struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_check_exemptions(struct atl_oneshot *call, struct node_checks *checks,
+                                                   struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_sites(struct atl_oneshot *call, struct node_checks *checks,
                                               struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_fleets(struct atl_oneshot *call, struct node_checks *checks,

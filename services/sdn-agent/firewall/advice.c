@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/network/v1/network.msg.h"
+#include "core/firewall/explain.h"
 #include "firewall/state.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
@@ -20,11 +21,12 @@ const char *sdn_fw_dhcp_advice(struct sdn *sdn, const struct sdn_fw_guest *guest
     return asks || is_offered ? "the firewall may keep DHCP from the guest; turn its option dhcp on" : NULL;
 }
 
-static bool has_filtered_port(const struct sdn_fw_guest *guest, struct atl_arena *arena)
+static bool has_filtered_port(const struct sdn *sdn, const struct sdn_fw_guest *guest,
+                              const struct atl_fw_file *rules, struct atl_arena *arena)
 {
     const struct sdn_ports ports = sdn_fw_guest_ports(guest, arena);
     for (size_t i = 0; i < ports.count; i++)
-        if (ports.ports[i].has_firewall)
+        if (sdn_fw_covers_port(rules, &ports.ports[i], sdn_stored_format(sdn)))
             return true;
     return false;
 }
@@ -40,7 +42,7 @@ const char *sdn_firewall_advise(struct sdn_firewall *firewall, const struct sdn_
     if (!atl_fw_is_on(rules, "enable") || guest.file == NULL)
         return NULL;
     if (!port->has_firewall)
-        return has_filtered_port(&guest, arena)
+        return has_filtered_port(firewall->sdn, &guest, rules, arena)
                    ? NULL
                    : "the guest's firewall is on, but filters nothing without firewall=1";
     const struct sdn_fw_port *known = sdn_fw_port_find(firewall, port->name);

@@ -27,6 +27,8 @@ bool sdn_firewall_follow_tree(struct sdn_firewall *firewall);
 /* Also follows the node's addresses, and restores what another program has removed. */
 void sdn_firewall_repair(struct sdn_firewall *firewall);
 
+/* Sets has_firewall of a port that follows its guest. The value stays while the tree is not known. */
+void sdn_firewall_resolve(struct sdn_firewall *firewall, struct sdn_port *port);
 /*
  * Puts the rules of a port in force; copies the port. After a failure, the port keeps its former rules.
  * Errors: ATL_E_UNAVAILABLE the rules are not known yet; ATL_E_IO.

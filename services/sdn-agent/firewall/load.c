@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "apply/client.h"
+#include "core/firewall/explain.h"
 #include "drivers/port_links.h"
 #include "firewall/state.h"
 #include "io/fs.h"
@@ -29,9 +30,14 @@ void sdn_fw_outdate(struct sdn_firewall *firewall)
     firewall->is_outdated = true;
 }
 
+/* Without the switch of the cluster, the tables exist only while they filter a vnet or a port. */
 static bool is_on(const struct sdn_firewall *firewall)
 {
-    return !firewall->is_suspended && atl_fw_is_on(firewall->input->cluster, "enable");
+    const struct sdn_fw_port *port = firewall->ports;
+    while (port != NULL && port->objects.count == 0)
+        port = port->next;
+    return !firewall->is_suspended &&
+           (atl_fw_is_on(firewall->input->cluster, "enable") || firewall->filters_vnet || port != NULL);
 }
 
 bool sdn_fw_has_gateway(const struct sdn_config *zones, const Atoll__Sdn__V1__Vnet *vnet)
@@ -55,13 +61,14 @@ static void compile_shared(struct sdn_firewall *firewall)
     firewall->node = sdn_fw_read(sdn, ATL_FW_NODE, sdn->node, arena);
     firewall->objects = (struct sdn_fw_objects){0};
     firewall->members_hash = 0;
+    firewall->filters_vnet = false;
     for (struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
         port->is_compiled = false;
-    if (!is_on(firewall))
+    if (firewall->is_suspended)
         return;
     struct sdn_fw_context context = {.input = firewall->input, .arena = arena};
     const struct sdn_config *zones = firewall->input->zones;
-    if (atl_fw_is_on(firewall->node, "enable"))
+    if (sdn_fw_why_open(firewall->input, firewall->node, NULL) == NULL)
         sdn_fw_objects_add_node(&firewall->objects, &context, firewall->node);
     sdn_fw_objects_add_peers(&firewall->objects, &context);
     for (size_t i = 0; i < zones->files[SDN_VNETS].count; i++) {
@@ -69,8 +76,10 @@ static void compile_shared(struct sdn_firewall *firewall)
         const struct atl_fw_file *file = sdn_fw_read(sdn, ATL_FW_VNET, vnet->id, arena);
         if (!sdn_zone_has_node(sdn_config_zone(zones, vnet->zone), sdn->node))
             continue;
-        if (atl_fw_is_on(file, "enable"))
+        if (sdn_fw_why_open(firewall->input, file, NULL) == NULL) {
             sdn_fw_objects_add_vnet(&firewall->objects, &context, file, vnet->id);
+            firewall->filters_vnet = true;
+        }
         if (!sdn_fw_has_gateway(zones, vnet))
             sdn_fw_objects_add_zone(&firewall->objects, vnet->id, arena);
     }
@@ -82,7 +91,7 @@ static void compile_port(struct sdn_firewall *firewall, struct sdn_fw_port *port
     port->objects = (struct sdn_fw_objects){0};
     port->fault = NULL;
     port->is_compiled = true;
-    if (!is_on(firewall))
+    if (firewall->is_suspended)
         return;
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     struct sdn_fw_objects objects = {0};
@@ -91,7 +100,12 @@ static void compile_port(struct sdn_firewall *firewall, struct sdn_fw_port *port
         .arena = &scratch,
         .guest = sdn_fw_read(firewall->sdn, ATL_FW_GUEST,
                              atl_arena_format(&scratch, "%" PRIu32, port->port.vmid), &scratch)};
-    if (!atl_fw_is_on(context.guest, "enable"))
+    const bool filters = sdn_fw_why_open(firewall->input, context.guest, &port->port) == NULL;
+    if (port->port.follows_guest && port->port.has_firewall != filters) {
+        port->port.has_firewall = filters;
+        sdn_reconcile_soon(firewall->sdn); /* on Open vSwitch, the port needs other links now */
+    }
+    if (!filters)
         return;
     const char *fault = sdn_fw_objects_add_port(&objects, &context, firewall->node, &port->port);
     port->fault = atl_arena_copy_text(&port->arena, fault);
@@ -395,7 +409,7 @@ void sdn_firewall_repair(struct sdn_firewall *firewall)
     const struct sdn *sdn = firewall->sdn;
     const bool is_due = !sdn_firewall_is_loading(firewall) &&
                         atl_loop_now(sdn->loop) >= firewall->repair_due && firewall->input != NULL &&
-                        atl_tree_cache_get(sdn->tree_cache, ATL_FW_CLUSTER_PATH) != NULL;
+                        (atl_tree_cache_get(sdn->tree_cache, ATL_FW_CLUSTER_PATH) != NULL || is_on(firewall));
     if (is_due) {
         const uint32_t generation = sdn_nft_generation(sdn->host);
         firewall->repair_due = atl_loop_now(sdn->loop) + REPAIR_PERIOD;
@@ -462,7 +476,7 @@ void sdn_firewall_drop_port(struct sdn_firewall *firewall, const char *name)
 void sdn_firewall_note_port(struct sdn_firewall *firewall, const struct sdn_port *settings)
 {
     sdn_firewall_drop_port(firewall, settings->name);
-    if (!settings->has_firewall)
+    if (!settings->has_firewall && !settings->follows_guest)
         return;
     struct sdn_fw_port *port = atl_new0(struct sdn_fw_port);
     port->port = sdn_port_copy(settings, &port->texts);
@@ -471,14 +485,27 @@ void sdn_firewall_note_port(struct sdn_firewall *firewall, const struct sdn_port
     firewall->is_outdated = true;
 }
 
+void sdn_firewall_resolve(struct sdn_firewall *firewall, struct sdn_port *port)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct sdn *sdn = firewall->sdn;
+    if (!port->follows_guest || !atl_tree_cache_ready(sdn->tree_cache))
+        return;
+    const struct atl_fw_file *rules =
+        sdn_fw_read(sdn, ATL_FW_GUEST, atl_arena_format(&arena, "%" PRIu32, port->vmid), &arena);
+    port->has_firewall = atl_fw_is_on(rules, "enable") &&
+                         sdn_fw_why_open(sdn_fw_input_borrow(firewall, &arena), rules, port) == NULL;
+}
+
 enum atl_code sdn_firewall_put_port(struct sdn_firewall *firewall, const struct sdn_port *port,
                                     struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_fw_port *known = sdn_fw_port_find(firewall, port->name);
     struct sdn_port former = sdn_port_copy(known != NULL ? &known->port : port, &arena);
-    former.has_firewall = known != NULL;
-    if (port->has_firewall && !atl_tree_cache_ready(firewall->sdn->tree_cache) &&
+    if (known == NULL)
+        former.has_firewall = former.follows_guest = false;
+    if ((port->has_firewall || port->follows_guest) && !atl_tree_cache_ready(firewall->sdn->tree_cache) &&
         access(path_of(firewall->sdn, SDN_FW_SAVED_FILE, &arena), F_OK) == 0)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "the firewall rules are not known while config-store is down");

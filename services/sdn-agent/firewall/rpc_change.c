@@ -92,7 +92,7 @@ static const char *find_refusal(struct sdn_fw_input *input, const struct atl_fw_
                                 const struct sdn_fw_packet *packet)
 {
     struct sdn_fw_context context = {.input = input, .arena = input->arena};
-    if (sdn_fw_why_open(input->cluster, node, NULL) != NULL)
+    if (sdn_fw_why_open(input, node, NULL) != NULL)
         return NULL;
     const struct sdn_fw_chain chain = sdn_fw_node_chain(&context, node, SDN_FW_IN);
     const struct sdn_fw_line *line = sdn_fw_chain_decide(&chain, packet);

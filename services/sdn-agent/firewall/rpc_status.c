@@ -116,6 +116,15 @@ static bool would_lack_dhcp(const struct report *report, const struct sdn_fw_gue
            NULL;
 }
 
+/* Returns NULL for a port that the rules cover. */
+static const char *name_open_port(const struct sdn_port *port, struct atl_arena *arena)
+{
+    if (port->has_firewall)
+        return NULL;
+    return atl_arena_format(arena, "net%" PRIu32 " %s", port->nic,
+                            port->follows_guest ? "lacks firewall=1" : "has firewall=0");
+}
+
 /* A running guest has the settings of its plugged ports, which may differ from its configuration. */
 static void describe_guest(struct report *report)
 {
@@ -127,7 +136,10 @@ static void describe_guest(struct report *report)
     size_t filtered = 0;
     for (size_t i = 0; i < ports.count; i++) {
         const struct sdn_port *plugged = sdn->hooks.find_port(sdn->ports, ports.ports[i].name);
-        const struct sdn_port *port = plugged ?: &ports.ports[i];
+        struct sdn_port *port = &ports.ports[i];
+        if (plugged != NULL)
+            *port = *plugged;
+        port->has_firewall = sdn_fw_covers_port(report->opened.file, port, sdn_stored_format(sdn));
         Atoll__Firewall__V1__InterfaceStatus *row = pb_firewall_interface_status_new(report->arena);
         row->name = atl_arena_format(report->arena, "net%" PRIu32, port->nic);
         row->firewall = port->has_firewall;
@@ -143,9 +155,7 @@ static void describe_guest(struct report *report)
         if (advice != NULL && report->status.enabled)
             add_advice(report, row->name, advice);
         filtered += port->has_firewall;
-        open = open == NULL && !port->has_firewall
-                   ? atl_arena_format(report->arena, "%s lacks firewall=1", row->name)
-                   : open;
+        open = open ?: name_open_port(port, report->arena);
     }
     if (filtered == 0)
         set_state(report, "off", "The guest is not protected", open ?: "it has no interface on a bridge");
@@ -167,8 +177,10 @@ enum atl_code sdn_fw_rpc_status(struct sdn_firewall *firewall, struct atl_reques
     const struct atl_fw_file *cluster = report.opened.context.input->cluster;
     const struct atl_fw_file *file = report.opened.file;
     const char *why_open = firewall->is_suspended ? "the firewall is suspended on the node"
-                                                  : sdn_fw_why_open(cluster, file, NULL);
+                                                  : sdn_fw_why_open(report.opened.context.input, file, NULL);
     report.status.cluster_enabled = atl_fw_is_on(cluster, "enable");
+    pb_firewall_status_set_cluster_allows(
+        &report.status, atl_fw_cluster_allows(cluster, file, sdn_stored_format(firewall->sdn)));
     report.status.enabled = atl_fw_is_on(file, "enable");
     pb_firewall_status_set_suspended(&report.status, firewall->is_suspended);
     add_faults(&report, file);

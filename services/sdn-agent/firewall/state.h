@@ -16,7 +16,7 @@
 /* Each node's management networks, the words of core/firewall/facts.h, and "suspended". */
 #define SDN_FW_NODES_FOLDER ".state/sdn/firewall/"
 
-/* A plugged port with firewall=1. */
+/* A plugged port without firewall=0. */
 struct sdn_fw_port {
     struct sdn_fw_port *next;
     struct atl_arena texts;
@@ -49,6 +49,7 @@ struct sdn_firewall {
     const struct atl_fw_file *node;
     struct sdn_fw_objects objects; /* of the node and the vnets */
     uint64_t members_hash;
+    bool filters_vnet;
     bool may_have_new_members;
     bool has_new_rules;
     bool has_changed_ports; /* their guests' files have changed */

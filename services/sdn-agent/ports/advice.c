@@ -54,7 +54,18 @@ static int by_port_name(const void *a, const void *b)
     return strcmp((*(const struct sdn_port *const *)a)->name, (*(const struct sdn_port *const *)b)->name);
 }
 
-void sdn_ports_note_differences(const struct sdn_port_keeper *keeper, const struct sdn_ports *configured)
+static void complete_record(struct sdn_port_keeper *keeper, const struct sdn_plugged *plugged,
+                            const struct sdn_port *configured)
+{
+    struct sdn_port_record record = plugged->record;
+    record.lacks_switch = false;
+    record.port.follows_guest = configured->follows_guest;
+    memcpy(record.port.address, configured->address, sizeof record.port.address);
+    (void)!sdn_port_records_put(keeper, &record, NULL); /* without the file, a restart completes it again */
+    sdn_firewall_note_port(keeper->sdn->firewall, &plugged->record.port);
+}
+
+void sdn_ports_note_differences(struct sdn_port_keeper *keeper, const struct sdn_ports *configured)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf words = {0};
@@ -69,6 +80,8 @@ void sdn_ports_note_differences(const struct sdn_port_keeper *keeper, const stru
             bsearch(&running, sorted, configured->count, sizeof(void *), by_port_name);
         if (found == NULL)
             continue;
+        if (plugged->record.lacks_switch)
+            complete_record(keeper, plugged, *found);
         struct sdn_port port = **found;
         if (sdn_fw_port_take_state(&port, running))
             atl_buf_text(&words, sdn_fw_facts_of_port(running, &arena));

@@ -76,7 +76,7 @@ void sdn_ports_advise(struct sdn *sdn, const struct sdn_ports *ports, struct atl
                       Atoll__Network__V1__PortsReply *reply);
 
 /* Tells the firewall which running ports differ from their guests' files, as after an edit by hand. */
-void sdn_ports_note_differences(const struct sdn_port_keeper *keeper, const struct sdn_ports *configured);
+void sdn_ports_note_differences(struct sdn_port_keeper *keeper, const struct sdn_ports *configured);
 
 /* --- rpc.c --- */
 

@@ -159,6 +159,7 @@ static enum atl_code plan_port(struct sdn_port_op *op, struct atl_error *err)
     struct sdn_links links;
     if (plugged != NULL && op->job == SDN_JOB_REPAIR)
         *port = sdn_port_copy(&plugged->record.port, &op->arena);
+    sdn_firewall_resolve(op->keeper->sdn->firewall, port);
     ATL_TRY(put_name(op->keeper, SDN_SET_GUESTS, port->name, true, err));
     ATL_TRY(read_links(op, &links, err));
     struct sdn_port_facts facts = sdn_port_facts_read(op->keeper, port, plugged, &links);
@@ -387,7 +388,7 @@ static void ask_for_revision(struct sdn_port_op *op)
     const struct atl_call_options options = {.deadline = RETRY_AFTER};
     bool has_firewall = false;
     for (size_t i = 0; i < op->ports.count; i++)
-        has_firewall |= op->ports.ports[i].has_firewall;
+        has_firewall |= op->ports.ports[i].has_firewall || op->ports.ports[i].follows_guest;
     if (op->job != SDN_JOB_PLUG || !has_firewall)
         return;
     pb_store_list_request_add_prefix(&list, &op->arena, NULL, ATL_FW_CLUSTER_PATH);

@@ -120,17 +120,19 @@ static bool repair_plugged(struct sdn_port_keeper *keeper, const struct sdn_link
 {
     bool is_quiet = true;
     for (struct sdn_plugged *plugged = keeper->plugged; plugged != NULL; plugged = plugged->next) {
-        const struct sdn_port *port = &plugged->record.port;
-        const struct sdn_port_facts facts = sdn_port_facts_read(keeper, port, plugged, links);
+        struct sdn_port port = plugged->record.port;
+        const struct sdn_port_facts facts = sdn_port_facts_read(keeper, &port, plugged, links);
         struct sdn_port_plan plan = {0};
         if (!has_link(plugged, links) || !is_due(keeper, plugged))
             continue;
-        if (sdn_port_plan_plug(port, &facts, arena, &plan, NULL) == ATL_OK && plan.count == 0) {
+        if (plugged->record.attachment == SDN_ON_SWITCH) /* only there a filtered port has other links */
+            sdn_firewall_resolve(keeper->sdn->firewall, &port);
+        if (sdn_port_plan_plug(&port, &facts, arena, &plan, NULL) == ATL_OK && plan.count == 0) {
             plugged->failure_hash = 0;
             continue;
         }
         is_quiet = is_quiet && plan.count == 0;
-        begin_own_job(keeper, SDN_JOB_REPAIR, *port);
+        begin_own_job(keeper, SDN_JOB_REPAIR, port);
     }
     return is_quiet;
 }

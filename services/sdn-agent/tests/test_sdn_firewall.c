@@ -279,9 +279,63 @@ static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **state)
     }
 }
 
+static void test_the_switch_of_a_guest_filters_unless_another_is_off(void **state)
+{
+    static const struct {
+        const char *cluster;
+        const char *guest;
+        const char *flag;
+        const char *why_open;
+    } cases[] = {{"", "enable: 1", "", ""},
+                 {"", "", ",firewall=1", "the firewall of the guest is off"},
+                 {"", "enable: 1", ",firewall=0", "the interface has firewall=0"},
+                 {"enable: 0", "enable: 1", ",firewall=1", "the firewall of the cluster is off"},
+                 {"", "enable: 1\nneeds_switches: 1", ",firewall=1", "the firewall of the cluster is off"},
+                 {"enable: 1", "enable: 1\nneeds_switches: 1", "", "the interface lacks firewall=1"},
+                 {"enable: 1", "enable: 1\nneeds_switches: 1", ",firewall=1", ""}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const char *text =
+            atl_arena_format(&arena, "== firewall/cluster.fw\n[OPTIONS]\n%s\n" GUEST "[OPTIONS]\n%s\n",
+                             cases[i].cluster, cases[i].guest);
+        const char *net = atl_arena_format(&arena, "net0: bridge=vmbr0%s\n", cases[i].flag);
+        const struct atl_fw_file *guest = firewall_case_file(text, "firewall/100.fw", &arena);
+        struct sdn_fw_input *input = firewall_case_input(text, &arena);
+        struct sdn_ports ports = {0};
+        sdn_ports_read(net, strlen(net), 100, true, &arena, &ports);
+        assert_string_equal(sdn_fw_why_open(input, guest, ports.ports) ?: "", cases[i].why_open);
+        input->format = ATL_STORED_FORMAT_UNNUMBERED;
+        assert_int_equal(sdn_fw_why_open(input, guest, ports.ports) == NULL, i == ATL_COUNT(cases) - 1);
+    }
+}
+
+static void test_a_restore_keeps_the_switches_of_a_guest_that_is_on(void **state)
+{
+    static const char *const cases[][3] = {
+        {"[OPTIONS]\nenable: 0\n[RULES]\nIN DROP\n", "enable: 1", "[OPTIONS]\nenable: 1\n[RULES]\nIN DROP\n"},
+        {"[OPTIONS]\nenable: 1\nneeds_switches: 1\n", "enable: 1", "[OPTIONS]\nenable: 1\n"},
+        {"[OPTIONS]\nenable: 1\n", "enable: 1\nneeds_switches: 1",
+         "[OPTIONS]\nenable: 1\nneeds_switches: 1\n"},
+        {"[OPTIONS]\nenable: 0\n", "enable: 0", "unchanged"}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const char *present = atl_arena_format(&arena, GUEST "[OPTIONS]\n%s\n", cases[i][1]);
+        struct atl_fw_file *restored =
+            atl_fw_file_read("firewall/100.fw", cases[i][0], strlen(cases[i][0]), &arena);
+        assert_string_equal(
+            atl_fw_keep_on(restored, firewall_case_file(present, "firewall/100.fw", &arena), &arena)
+                ?: "unchanged",
+            cases[i][2]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_switch_of_a_guest_filters_unless_another_is_off),
+        cmocka_unit_test(test_a_restore_keeps_the_switches_of_a_guest_that_is_on),
         cmocka_unit_test(test_a_new_rule_without_enable_is_on_if_it_refuses),
         cmocka_unit_test(test_connections_end_with_their_holder),
         cmocka_unit_test(test_a_rule_follows_its_card_into_the_bridge),

@@ -428,14 +428,16 @@ static const char *describe_firewall_effects(const char *text, enum atl_fw_scope
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     struct sdn_fw_objects objects = firewall_case_compile(text, arena);
     const struct atl_fw_file *node = firewall_case_file(text, firewall_paths[ATL_FW_NODE], arena);
-    const char *open = sdn_fw_why_open(firewall_case_file(text, ATL_FW_CLUSTER_PATH, arena),
-                                       firewall_case_file(text, firewall_paths[scope], arena), NULL);
+    const struct sdn_fw_input *input = firewall_case_input(text, arena);
+    const struct atl_fw_file *own = firewall_case_file(text, firewall_paths[scope], arena);
+    const char *open = sdn_fw_why_open(input, own, NULL);
     (void)sdn_fw_objects_plan(&objects, NULL, &out, arena);
     const struct sdn_fw_kernel kernel = sdn_fw_kernel_of(node);
     for (size_t i = 0; i < SDN_FW_SYSCTLS; i++)
         atl_buf_printf(&out, "%s\n", kernel.sysctls[i].value);
     sdn_fw_helpers_write(kernel.helpers, &out);
-    atl_buf_printf(&out, "%d %s", kernel.logs_connections, open != NULL ? open : "");
+    atl_buf_printf(&out, "%d %d %s", kernel.logs_connections, atl_fw_stands_alone(own, input->format),
+                   open != NULL ? open : "");
     return atl_arena_strdup(arena, out.data);
 }
 

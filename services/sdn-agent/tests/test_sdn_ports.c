@@ -228,10 +228,14 @@ static void ports_are_read_from_the_current_settings_and_from_records(void **sta
     assert_string_equal(ports.ports[0].address[ATL_IPV4], "10.0.0.5/24");
     const struct sdn_port_record record = {.port = ports.ports[1], .index = 8, .attachment = SDN_ON_FILTER};
     const char *written = sdn_port_record_to_text(&record, &bench->arena);
-    assert_string_equal(written,
-                        "8 0 2 0 524288 mac=,tag=7,mtu=1400,link_down=1,bridge=vmbr1,trunks=1;3-5\n");
+    assert_string_equal(
+        written,
+        "8 0 2 0 524288 mac=,tag=7,mtu=1400,link_down=1,firewall=0,follows=1,bridge=vmbr1,trunks=1;3-5\n");
     assert_true(sdn_port_record_from_text("veth101i12", written, &bench->arena, &bench->record));
     assert_string_equal(sdn_port_record_to_text(&bench->record, &bench->arena), written);
+    assert_false(bench->record.lacks_switch);
+    assert_true(sdn_port_record_from_text("veth101i12", "8 0 2 0 0 tag=7\n", &bench->arena, &bench->record));
+    assert_true(bench->record.lacks_switch && !bench->record.port.follows_guest);
     assert_false(sdn_port_record_from_text("veth101i12", "8 0 2 0 0 tag=7", &bench->arena, &bench->record));
     assert_false(sdn_is_port_name("tap1") || sdn_is_port_name("veth12ab34c") ||
                  sdn_is_port_name("tap100i0\""));

@@ -180,17 +180,46 @@ static enum atl_code open_guest(struct site_run *run, struct site_reader *reader
     return ATL_OK;
 }
 
+static bool loses_firewall(const struct site_run *run, const char *vmid, enum site_firewall target)
+{
+    return (target == SITE_FIREWALL_OFF && site_needs_find(&run->needs, SITE_NEED_FIREWALL, vmid) != NULL) ||
+           (target != SITE_FIREWALL_ON && site_needs_find(&run->needs, SITE_NEED_SWITCH, vmid) != NULL);
+}
+
+/* Refuses a planned move that would end the protection of a guest. A recovery goes on, with a difference. */
+static enum atl_code check_protection(struct site_run *run, struct atl_error *err)
+{
+    const struct site_reader reader = open_target(run);
+    enum site_firewall cluster = SITE_FIREWALL_OFF;
+    bool is_known = false;
+    for (size_t i = 0; i < run->count && (run->verb == SITE_MOVE || run->verb == SITE_RETURN); i++) {
+        const char *own = site_format_id(&run->scratch, run->guest_runs[i].member->vmid);
+        if (run->guest_runs[i].steps == 0 || !loses_firewall(run, own, SITE_FIREWALL_OFF))
+            continue;
+        if (!is_known)
+            ATL_TRY(site_reader_switch(reader.api, &cluster, err));
+        is_known = true;
+        if (loses_firewall(run, own, cluster))
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                "guest %s would lose its firewall, because that of the cluster is off %s; turn it "
+                "on, or turn the guest's firewall off",
+                own, name_target(run));
+    }
+    return ATL_OK;
+}
+
 static enum atl_code compare_guests(struct site_run *run, struct site_reader *reader, struct atl_error *err)
 {
-    bool has_firewall = false;
-    ATL_TRY(site_reader_has_firewall(reader->api, &has_firewall, err));
+    enum site_firewall cluster = SITE_FIREWALL_OFF;
+    ATL_TRY(site_reader_switch(reader->api, &cluster, err));
     for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
          guest_run++) {
         struct carry carry;
         const char *own = site_format_id(&run->scratch, guest_run->member->vmid);
         if (guest_run->steps == 0)
             continue;
-        if (!has_firewall && site_needs_find(&run->needs, SITE_NEED_FIREWALL, own) != NULL)
+        if (loses_firewall(run, own, cluster))
             site_report_difference(run, "guest %s loses its firewall, because that of the cluster is off %s",
                                    own, name_target(run));
         ATL_TRY(open_guest(run, reader, guest_run, &carry, err));
@@ -241,6 +270,7 @@ enum atl_code site_needs_compare(struct site_run *run, struct atl_error *err)
         ATL_TRY(site_api_index_guests(&run->here, &guests, err));
         ATL_TRY(site_needs_collect(run, &run->here, &guests, &run->needs, err));
     }
+    ATL_TRY(check_protection(run, err));
     if (has_steps && compare_all(run, &error) != ATL_OK)
         site_report_difference(run, "cannot compare the pools, permissions and firewall objects: %s",
                                error.text);

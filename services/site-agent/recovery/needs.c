@@ -175,17 +175,22 @@ enum atl_code site_reader_object(struct site_reader *reader, enum site_kind kind
     return ATL_OK;
 }
 
-enum atl_code site_reader_has_firewall(const struct site_api *api, bool *ret_is_on, struct atl_error *err)
+enum atl_code site_reader_switch(const struct site_api *api, enum site_firewall *ret_switch,
+                                 struct atl_error *err)
 {
     const Atoll__Firewall__V1__ClusterOptionsRow *row = NULL;
     ATL_TRY(ATL_CALL(site_client(api), firewall_v1_Options_GetCluster,
                      pb_firewall_cluster_request_new(api->scratch), &row, err));
-    *ret_is_on = row->options != NULL && row->options->enable != 0;
+    if (row->options == NULL || !row->options->has_enable)
+        *ret_switch = SITE_FIREWALL_UNSET;
+    else
+        *ret_switch = row->options->enable != 0 ? SITE_FIREWALL_ON : SITE_FIREWALL_OFF;
     return ATL_OK;
 }
 
 static enum atl_code collect_firewall(struct site_reader *reader, const struct site_guest *guest,
-                                      const char *name, struct site_needs *needs, struct atl_error *err)
+                                      const char *name, enum site_firewall cluster, struct site_needs *needs,
+                                      struct atl_error *err)
 {
     const struct atl_client *client = site_guest_client(guest);
     const Atoll__Firewall__V1__GuestRequest *query =
@@ -193,8 +198,12 @@ static enum atl_code collect_firewall(struct site_reader *reader, const struct s
     const Atoll__Firewall__V1__GuestOptionsRow *row = NULL;
     ATL_TRY(site_guest_is_vm(guest) ? ATL_CALL(client, firewall_v1_Options_GetVm, query, &row, err)
                                     : ATL_CALL(client, firewall_v1_Options_GetCt, query, &row, err));
-    if (row->options != NULL && row->options->enable)
+    if (row->options == NULL || !row->options->enable)
+        return ATL_OK;
+    if (!row->options->needs_switches)
         ATL_PUSH(reader->arena, needs, new_need(SITE_NEED_FIREWALL, name, reader->arena));
+    else if (cluster == SITE_FIREWALL_ON)
+        ATL_PUSH(reader->arena, needs, new_need(SITE_NEED_SWITCH, name, reader->arena));
     return ATL_OK;
 }
 
@@ -203,8 +212,8 @@ static enum atl_code collect_guests(struct site_run *run, struct site_reader *re
                                     struct atl_error *err)
 {
     const bool is_here = reader->api->site == NULL;
-    bool has_firewall = false;
-    ATL_TRY(site_reader_has_firewall(reader->api, &has_firewall, err));
+    enum site_firewall cluster = SITE_FIREWALL_OFF;
+    ATL_TRY(site_reader_switch(reader->api, &cluster, err));
     for (size_t i = 0; i < run->state->n_members; i++) {
         const Atoll__Recovery__V1__Member *member = run->state->members[i];
         const struct site_guest guest = site_guest_find(
@@ -219,8 +228,8 @@ static enum atl_code collect_guests(struct site_run *run, struct site_reader *re
         want_pool(reader, row->pool ?: "");
         ATL_TRY(site_reader_permissions(reader, guest.vmid, member, &need, err));
         ATL_PUSH(reader->arena, needs, need);
-        if (has_firewall)
-            ATL_TRY(collect_firewall(reader, &guest, need->name, needs, err));
+        if (cluster != SITE_FIREWALL_OFF)
+            ATL_TRY(collect_firewall(reader, &guest, need->name, cluster, needs, err));
         ATL_TRY(site_list_guest_entries(&guest, &entries, err));
         want_named_by(reader, &entries);
     }

@@ -43,8 +43,10 @@ ATL_MUST_CHECK enum atl_code site_reader_permissions(struct site_reader *reader,
                                                      const Atoll__Recovery__V1__Member *member,
                                                      Atoll__Recovery__V1__Need **ret_need,
                                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code site_reader_has_firewall(const struct site_api *api, bool *ret_is_on,
-                                                      struct atl_error *err);
+/* The option `enable` of a cluster's firewall. */
+enum site_firewall { SITE_FIREWALL_OFF, SITE_FIREWALL_UNSET, SITE_FIREWALL_ON };
+ATL_MUST_CHECK enum atl_code site_reader_switch(const struct site_api *api, enum site_firewall *ret_switch,
+                                                struct atl_error *err);
 
 /* Writes a request as URL-encoded parameters. */
 char *site_form_write(const struct atl_rpc *rpc, const ProtobufCMessage *request, struct atl_arena *arena);

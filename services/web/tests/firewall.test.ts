@@ -48,7 +48,7 @@ test('the switch of an interface leaves its other parts alone', () => {
         withFirewall('virtio=BC:24:11:00:00:01,firewall=0,tag=5', true),
         'virtio=BC:24:11:00:00:01,tag=5,firewall=1',
     );
-    equal(withFirewall('name=eth0,firewall=1', false), 'name=eth0');
+    equal(withFirewall('name=eth0,firewall=1', false), 'name=eth0,firewall=0');
 });
 
 test('a rule of an explanation leads to its list', () => {

@@ -19,8 +19,6 @@ export interface PreviewedOption {
     name: string;
     label: string;
     checked?: boolean;
-    /** The box appears only once a preview has had a change with this code. */
-    against?: string;
 }
 
 export interface Previewed {
@@ -69,7 +67,7 @@ function lacksPreview(error: unknown): boolean {
 async function readQuestion(
     { calls, name, hasOthers }: Previewed,
     params: Params,
-): Promise<Partial<Question> & { codes: string[] }> {
+): Promise<Partial<Question>> {
     const previews: Preview[] = [];
     const failures = await runEach([...calls.entries()], CALLS_AT_ONCE, async ([index, call]) => {
         previews[index] = (await call({ ...params, preview: 1 })) as Preview;
@@ -93,7 +91,6 @@ async function readQuestion(
         items(part).map((item) => describe(item, calls.length > 1 || ids.size > 1));
     const lost = [...new Set(unknown), ...lines('lost')];
     return {
-        codes: previews.flatMap(({ changes = [] }) => changes.map(({ code = '' }) => code)),
         refusals: shorten(refusals),
         lost: shorten(lost),
         recoverable: shorten(lines('recoverable')),
@@ -104,8 +101,7 @@ async function readQuestion(
 }
 
 function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Question>> }) {
-    const [seen, setSeen] = useState<string[]>([]);
-    const options = spec.options?.filter(({ against }) => !against || seen.includes(against)) ?? [];
+    const options = spec.options ?? [];
     const [chosen, setChosen] = useState(() =>
         options.filter(({ checked }) => checked).map(({ name }) => name),
     );
@@ -119,7 +115,6 @@ function PreviewFields({ spec, live }: { spec: Previewed; live: Signal<Partial<Q
         void readQuestion(spec, params).then((question) => {
             if (!isCurrent) return;
             live.value = question;
-            setSeen((codes) => [...codes, ...question.codes]);
             setReading(false);
         });
         return () => (isCurrent = false);
@@ -164,12 +159,6 @@ export function previewed(spec: Previewed): Pick<Question, 'lost' | 'live' | 'fi
 export function previewedRequest(method: string, params: Params, name: string, options?: PreviewedOption[]) {
     return previewed({ calls: [(more) => request(method, { ...params, ...more })], name, options });
 }
-
-export const keepFirewall = (): PreviewedOption => ({
-    name: 'keep-firewall',
-    label: t('keepFirewall'),
-    against: 'firewall-off',
-});
 
 /** Returns the removal of a section's row by one call. */
 export function previewedRemoval(name: string, call: Previewed['calls'][number]) {

@@ -12,10 +12,10 @@
 /* Items that state a default, or that a start does not read. */
 static bool is_neutral(const char *item)
 {
-    static const char *const heads[] = {"type=veth", "firewall=0", "link_down=0", "host-managed=0",
-                                        "ro=0",      "quota=0",    "keepattrs=0", "nesting=0",
-                                        "fuse=0",    "keyctl=0",   "mknod=0",     "force_rw_sys=0",
-                                        "size=",     "backup=",    "replicate=",  "shared="};
+    static const char *const heads[] = {
+        "type=veth",      "link_down=0", "host-managed=0", "ro=0",       "quota=0",
+        "keepattrs=0",    "nesting=0",   "fuse=0",         "keyctl=0",   "mknod=0",
+        "force_rw_sys=0", "size=",       "backup=",        "replicate=", "shared="};
     for (size_t i = 0; i < ATL_COUNT(heads); i++)
         if (atl_text_begins(item, heads[i]))
             return true;

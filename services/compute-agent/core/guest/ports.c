@@ -24,7 +24,7 @@ static Atoll__Network__V1__Nic *add_nic(Atoll__Network__V1__PortsRequest *reques
         return NULL;
     Atoll__Network__V1__Nic *nic = pb_network_nic_new(arena);
     nic->index = index;
-    nic->has_tag = nic->has_mtu = nic->has_rate = nic->has_link_down = nic->has_firewall = true;
+    nic->has_tag = nic->has_mtu = nic->has_rate = nic->has_link_down = true;
     pb_network_ports_request_add_nic(request, arena, NULL, nic);
     return nic;
 }
@@ -46,6 +46,7 @@ Atoll__Network__V1__PortsRequest *compute_vm_ports(const Atoll__Qemu__V1__Config
         nic->mtu = net->model == NULL || strcmp(net->model, "virtio") == 0 ? (uint32_t)net->mtu : 0;
         nic->rate = net->rate;
         nic->link_down = net->link_down;
+        nic->has_firewall = net->has_firewall;
         nic->firewall = net->firewall;
     }
     return request;
@@ -67,6 +68,7 @@ Atoll__Network__V1__PortsRequest *compute_ct_ports(const Atoll__Lxc__V1__Config 
         nic->mac = net->hwaddr;
         nic->bridge = net->bridge;
         nic->link_down = net->link_down;
+        nic->has_firewall = net->has_firewall;
         nic->firewall = net->firewall;
         nic->rate = net->rate;
         nic->mtu = (uint32_t)net->mtu;

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "atoll/lxc/v1/lxc.msg.h"
-#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/disks.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -74,8 +72,8 @@ void compute_reverts_describe(const struct compute_reverts *reverts, struct atl_
 {
     for (size_t i = 0; i < reverts->after.count; i++) {
         const struct atl_param *after = &reverts->after.items[i];
-        if (atl_text_begins(after->name, "net") && !compute_list_has(after->value, "firewall=1") &&
-            compute_list_has(reverted_value(&reverts->before, after->name) ?: "", "firewall=1"))
+        if (atl_text_begins(after->name, "net") && compute_list_has(after->value, "firewall=0") &&
+            !compute_list_has(reverted_value(&reverts->before, after->name) ?: "firewall=0", "firewall=0"))
             atl_preview_add(preview, ATL_PREVIEW_CHANGES,
                             (struct atl_preview_item){
                                 .code = "firewall-off", .vmid = reverts->vmid, .name = after->name});
@@ -86,34 +84,68 @@ void compute_reverts_describe(const struct compute_reverts *reverts, struct atl_
 
 /* --- keep-firewall --- */
 
-uint64_t compute_vm_filtered_nets(const Atoll__Qemu__V1__Config *config)
+static void note_switch(struct compute_net_switches *switches, uint32_t index, bool is_set, bool is_on)
 {
-    uint64_t bits = 0;
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL && config->net[i]->value->firewall)
-            bits |= UINT64_C(1) << config->net[i]->index;
-    return bits;
+    const uint64_t bit = UINT64_C(1) << index;
+    if (!is_set)
+        switches->unset |= bit;
+    else
+        *(is_on ? &switches->on : &switches->off) |= bit;
 }
 
-void compute_vm_filter_nets(Atoll__Qemu__V1__Config *config, uint64_t bits)
+static void keep_switch(struct compute_net_switches present, uint32_t index, protobuf_c_boolean *is_set,
+                        protobuf_c_boolean *is_on)
 {
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL && (bits >> config->net[i]->index & 1) != 0)
-            pb_qemu_net_set_firewall(config->net[i]->value, true);
+    if ((present.on >> index & 1) != 0)
+        *is_set = *is_on = true;
+    else if ((present.unset >> index & 1) != 0 && !*is_on)
+        *is_set = false;
 }
 
-uint64_t compute_ct_filtered_nets(const Atoll__Lxc__V1__Config *config)
+struct compute_net_switches compute_net_switches_except(struct compute_net_switches present,
+                                                        struct compute_net_switches given)
 {
-    uint64_t bits = 0;
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL && config->net[i]->value->firewall)
-            bits |= UINT64_C(1) << config->net[i]->index;
-    return bits;
+    present.on &= ~given.off;
+    present.unset &= ~given.off;
+    return present;
 }
 
-void compute_ct_filter_nets(Atoll__Lxc__V1__Config *config, uint64_t bits)
+struct compute_net_switches compute_vm_net_switches(const Atoll__Qemu__V1__Config *config)
 {
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL && (bits >> config->net[i]->index & 1) != 0)
-            pb_lxc_net_set_firewall(config->net[i]->value, true);
+    struct compute_net_switches switches = {0};
+    for (size_t i = 0; config != NULL && i < config->n_net; i++) {
+        const Atoll__Qemu__V1__Net *net = config->net[i]->value;
+        if (net != NULL)
+            note_switch(&switches, config->net[i]->index, net->has_firewall, net->firewall);
+    }
+    return switches;
+}
+
+void compute_vm_keep_firewall(Atoll__Qemu__V1__Config *config, struct compute_net_switches present)
+{
+    for (size_t i = 0; i < config->n_net; i++) {
+        Atoll__Qemu__V1__Net *net = config->net[i]->value;
+        if (net != NULL)
+            keep_switch(present, config->net[i]->index, &net->has_firewall, &net->firewall);
+    }
+}
+
+struct compute_net_switches compute_ct_net_switches(const Atoll__Lxc__V1__Config *config)
+{
+    struct compute_net_switches switches = {0};
+    for (size_t i = 0; config != NULL && i < config->n_net; i++) {
+        const Atoll__Lxc__V1__Net *net = config->net[i]->value;
+        if (net != NULL)
+            note_switch(&switches, config->net[i]->index, net->has_firewall, net->firewall);
+    }
+    return switches;
+}
+
+void compute_ct_keep_firewall(Atoll__Lxc__V1__Config *config, struct compute_net_switches present)
+{
+    for (size_t i = 0; i < config->n_net; i++) {
+        Atoll__Lxc__V1__Net *net = config->net[i]->value;
+        if (net != NULL)
+            keep_switch(present, config->net[i]->index, &net->has_firewall, &net->firewall);
+    }
 }

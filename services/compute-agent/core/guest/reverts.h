@@ -22,11 +22,20 @@ void compute_reverts_describe(const struct compute_reverts *reverts, struct atl_
 
 /* --- keep-firewall --- */
 
-/* Return a bit for each interface that has the firewall on. */
-uint64_t compute_vm_filtered_nets(const Atoll__Qemu__V1__Config *config);
-uint64_t compute_ct_filtered_nets(const Atoll__Lxc__V1__Config *config);
-/* Turn the firewall on for each interface that has a bit. */
-void compute_vm_filter_nets(Atoll__Qemu__V1__Config *config, uint64_t bits);
-void compute_ct_filter_nets(Atoll__Lxc__V1__Config *config, uint64_t bits);
+/* The setting `firewall` of the interfaces, as one bit for each N of netN. */
+struct compute_net_switches {
+    uint64_t on;
+    uint64_t off;
+    uint64_t unset;
+};
+/* `config` may be NULL. */
+struct compute_net_switches compute_vm_net_switches(const Atoll__Qemu__V1__Config *config);
+struct compute_net_switches compute_ct_net_switches(const Atoll__Lxc__V1__Config *config);
+/* Returns the present switches without those of the interfaces that a request turns off. */
+struct compute_net_switches compute_net_switches_except(struct compute_net_switches present,
+                                                        struct compute_net_switches given);
+/* Keep each interface filtered that is so with the present switches. */
+void compute_vm_keep_firewall(Atoll__Qemu__V1__Config *config, struct compute_net_switches present);
+void compute_ct_keep_firewall(Atoll__Lxc__V1__Config *config, struct compute_net_switches present);
 
 #endif

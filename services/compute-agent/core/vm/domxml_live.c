@@ -15,9 +15,9 @@ static void describe_port(const Atoll__Network__V1__PortsRequest *ports, struct 
 {
     const Atoll__Network__V1__Nic *nic = ports->n_nic > 0 ? ports->nic[0] : NULL;
     if (nic != NULL)
-        atl_buf_printf(out, "%s %" PRIu32 " %s %.9g %" PRIu32 " %d %d\n", nic->bridge, nic->tag,
+        atl_buf_printf(out, "%s %" PRIu32 " %s %.9g %" PRIu32 " %d %d %d\n", nic->bridge, nic->tag,
                        nic->trunks ?: "", nic->rate, nic->mtu > 1 ? nic->mtu : 0, nic->link_down,
-                       nic->firewall);
+                       nic->firewall, nic->has_firewall);
 }
 
 /* A plain search is enough: libvirt escapes '<' in all text that comes from users. */

@@ -125,7 +125,8 @@ static void rpc_rollback(struct compute_vm_module *qemu, struct atl_request *req
     if (compute_vm_prepare_operation(&start, "rollback") && may_roll_back(&start, in->snapname)) {
         start.spec->operation->snapname = in->snapname;
         start.spec->has_start = start.spec->start = in->start;
-        start.spec->has_keeps_firewall = start.spec->keeps_firewall = in->keep_firewall;
+        start.spec->has_keeps_firewall = start.spec->keeps_firewall =
+            !in->has_keep_firewall || in->keep_firewall;
         (void)!compute_keep_current_plan(qemu->compute, request, in, &start.spec->keeps_current_as,
                                          &start.error);
     }

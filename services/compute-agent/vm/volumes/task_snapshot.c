@@ -245,10 +245,10 @@ static enum atl_code stop_for_rollback(struct compute_op *op, struct atl_error *
 static void roll_back_file(struct compute_op *op)
 {
     struct compute_vm_task *worker = op->worker;
-    const uint64_t filtered =
-        worker->spec->keeps_firewall ? compute_vm_filtered_nets(worker->file.main->config) : 0;
+    const struct compute_net_switches kept =
+        compute_vm_net_switches(worker->spec->keeps_firewall ? worker->file.main->config : NULL);
     compute_file_roll_back(&worker->file, worker->spec->vmid, snapshot_name(worker));
-    compute_vm_filter_nets(worker->file.main->config, filtered);
+    compute_vm_keep_firewall(worker->file.main->config, kept);
     char *generation = worker->file.main->config->vmgenid;
     uint8_t random[16];
     if (generation != NULL && strlen(generation) == COMPUTE_UUID_SIZE - 1 &&

@@ -3,10 +3,11 @@
 
 #include "core/identity/secrets.h"
 #include "core/import/document.h"
+#include "core/migrations/migrations.h"
 #include "core/tree/backup_keys.h"
 #include "pure/acl.h"
 #include "pure/array.h"
-#include "pure/firewall_file.h"
+#include "pure/firewall_switches.h"
 #include "pure/references.h"
 
 #define TOKENS "priv/token.cfg"
@@ -183,12 +184,13 @@ static void bring_firewall(struct joining *joining)
 {
     const struct atl_fw_file *own = read_firewall(joining->own, ATL_FW_CLUSTER_PATH, joining->arena);
     const struct atl_fw_file *theirs = read_firewall(joining->cluster, ATL_FW_CLUSTER_PATH, joining->arena);
-    const bool ends_filtering = atl_fw_is_on(own, "enable") && !atl_fw_is_on(theirs, "enable");
     for (size_t i = 0; i < joining->own->guest_count; i++) {
         const uint32_t vmid = joining->own->guests[i].vmid;
         const char *path = firewall_path(joining, vmid);
         bring_file(joining, config_tree_get(joining->own, path));
-        if (ends_filtering && atl_fw_is_on(read_firewall(joining->own, path, joining->arena), "enable"))
+        const struct atl_fw_file *rules = read_firewall(joining->own, path, joining->arena);
+        if (atl_fw_filters(own, rules, config_format_of(joining->own)) &&
+            !atl_fw_filters(theirs, rules, config_format_of(joining->cluster)))
             add_collision(joining, "guest", atl_arena_format(joining->arena, "%" PRIu32, vmid),
                           "needs the firewall, which is off in the cluster");
     }

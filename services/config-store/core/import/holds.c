@@ -11,7 +11,6 @@ const struct config_switch config_switches[] = {
     {"ha/resources.cfg", "state", "ignored"},
     {"jobs.cfg", "enabled", "0"},
     {"replication.cfg", "disable", "1"},
-    {CONFIG_CLUSTER_FIREWALL, "enable", "0"},
     {NULL, NULL, NULL},
 };
 

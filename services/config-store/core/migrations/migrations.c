@@ -12,6 +12,7 @@ static const struct {
 } migrations[] = {
     {6, "identities of guests", config_migrate_identities},
     {6, "defaults of realms", config_migrate_realms},
+    {6, "switches of the firewall", config_migrate_firewall_switches},
 };
 
 uint32_t config_format_of(const struct config_tree *tree)

@@ -39,5 +39,6 @@ ATL_MUST_CHECK enum atl_code config_migrate_tree(struct config_tree *tree, uint3
 typedef void config_migration_fn(const struct config_tree *tree, struct config_ops *ops);
 config_migration_fn config_migrate_identities;
 config_migration_fn config_migrate_realms;
+config_migration_fn config_migrate_firewall_switches;
 
 #endif

@@ -1,8 +1,10 @@
 /*
  * Imports the firewall. The rules of the old hosts could lock the administrator out, so they are stored only
- * while the firewall is off. The confirmation switches it on, with the usual check against a lockout.
+ * while the nodes' firewall is off. The confirmation switches it on, with the usual check against a lockout.
  */
+#include "core/migrations/migrations.h"
 #include "core/pve/planner.h"
+#include "pure/firewall_switches.h"
 #include "pure/pve_limits.h"
 
 #define IS_ON_HERE "the firewall of this cluster is on, and rules for the old hosts could lock you out"
@@ -43,14 +45,13 @@ static void merge_options(struct importer_import *import, struct config_doc *our
     const uint32_t line = config_entry_number(entry, "enable");
     config_entry_set(entry, "enable", NULL);
     merge_keys(import, ours, entry);
-    if (!import->lacks_firewall || (config_holds_find(&import->holds, ours->path, entry->id, NULL) &&
-                                    config_entry_get(config_doc_find(ours, entry->id), "enable") != NULL))
+    if (!import->lacks_firewall || config_holds_find(&import->holds, ours->path, entry->id, NULL))
         return;
 
-    config_entry_set(config_doc_find(ours, entry->id), "enable", "0");
+    /* `enable: 0` would end the protection of the guests that this cluster already has. */
     config_holds_add(&import->holds, ours->path, entry->id, "1");
-    importer_note(import, IMPORTER_CHANGE, line, "the firewall stays off until the confirmation");
-    ours->is_changed = true;
+    importer_note(import, IMPORTER_CHANGE, line,
+                  "the firewall of the nodes stays off until the confirmation");
 }
 
 static void merge_section(struct importer_import *import, struct config_doc *ours, struct config_entry *entry,
@@ -123,7 +124,39 @@ static void copy_host_file(struct importer_import *import, const struct importer
         importer_copy(import, file, path);
 }
 
-static void copy_guest_file(struct importer_import *import, const struct importer_source_file *file)
+/* The switches of the two clusters. */
+struct cluster_switches {
+    const struct atl_fw_file *here;
+    bool is_on_at_source;
+};
+
+/* Returns the file of a guest or vnet, changed so that it filters no more than at the source. */
+static struct importer_source_file keep_switches(struct importer_import *import,
+                                                 const struct importer_source_file *file,
+                                                 const struct importer_guest *guest, bool is_on_at_source)
+{
+    struct importer_source_file kept = *file;
+    if (file->bytes == NULL)
+        return kept;
+    const struct atl_fw_arrival arrival = {
+        .own = atl_fw_file_read(file->path, file->bytes, file->size, import->arena),
+        .has_cluster_switch = is_on_at_source,
+        .guest_path = guest != NULL ? guest->file->path : NULL,
+        .guest_bytes = guest != NULL ? guest->file->bytes : NULL,
+        .guest_size = guest != NULL ? guest->file->size : 0};
+    const char *text = atl_fw_keep_switches(&arrival, import->arena);
+    if (text == NULL)
+        return kept;
+    importer_note(import, IMPORTER_CHANGE, 0,
+                  "the option " ATL_FW_NEEDS_SWITCHES
+                  " keeps the rules from filtering more than on the source");
+    kept.bytes = text;
+    kept.size = strlen(text);
+    return kept;
+}
+
+static void copy_guest_file(struct importer_import *import, const struct importer_source_file *file,
+                            const struct cluster_switches *switches)
 {
     const char *name = file->path + strlen("firewall/");
     struct importer_guest *guest =
@@ -140,12 +173,17 @@ static void copy_guest_file(struct importer_import *import, const struct importe
     }
 
     check_later(import, file);
-    guest->rules = file->bytes;
+    const struct importer_source_file kept = keep_switches(import, file, guest, switches->is_on_at_source);
+    const struct atl_fw_file *rules =
+        atl_fw_file_read(kept.path, kept.bytes ?: "", kept.bytes != NULL ? kept.size : 0, import->arena);
+    guest->rules = kept.bytes;
+    guest->loses_firewall = switches->is_on_at_source && atl_fw_is_on(rules, "enable") &&
+                            !atl_fw_cluster_allows(switches->here, rules, config_format_of(import->in.tree));
     importer_note(import,
-                  importer_has(import, file->path, file->bytes, file->size) ? IMPORTER_KEEP : IMPORTER_ADD, 0,
+                  importer_has(import, kept.path, kept.bytes, kept.size) ? IMPORTER_KEEP : IMPORTER_ADD, 0,
                   "the rules of %s", guest->label);
     if (!import->is_remote)
-        importer_put(import, file->path, file->bytes, file->size);
+        importer_put(import, kept.path, kept.bytes, kept.size);
 }
 
 void importer_firewall(struct importer_import *import)
@@ -153,13 +191,19 @@ void importer_firewall(struct importer_import *import)
     struct config_doc *ours = config_doc_load(import->in.tree, CONFIG_CLUSTER_FIREWALL, import->arena);
     const bool is_on = config_entry_is_on(config_doc_find(ours, "options"), "enable");
     const struct importer_source_file *file = NULL;
+    const char *text = config_tree_text(import->in.tree, CONFIG_CLUSTER_FIREWALL);
+    const struct cluster_switches switches = {
+        .here = atl_fw_file_read(CONFIG_CLUSTER_FIREWALL, text, strlen(text), import->arena),
+        .is_on_at_source = config_entry_is_on(
+            config_doc_find(importer_peek(import, CONFIG_CLUSTER_FIREWALL), "options"), "enable")};
     merge_cluster_file(import, ours, is_on);
     for (size_t at = 0; (file = importer_take_next(import, "nodes/*/host.fw", &at)) != NULL;)
         copy_host_file(import, file, is_on);
     for (size_t at = 0; (file = importer_take_next(import, "firewall/*.fw", &at)) != NULL;)
-        copy_guest_file(import, file);
+        copy_guest_file(import, file, &switches);
     for (size_t at = 0; (file = importer_take_next(import, "sdn/firewall/*.fw", &at)) != NULL;) {
         check_later(import, file);
-        importer_copy(import, file, file->path);
+        const struct importer_source_file kept = keep_switches(import, file, NULL, switches.is_on_at_source);
+        importer_copy(import, &kept, file->path);
     }
 }

@@ -286,9 +286,7 @@ static void plan_move(struct importer_import *import, const struct importer_gues
                       "%s is locked (%s) on the source; wait, unlock it there, or exclude it", guest->label,
                       config_entry_get(settings, "lock"));
 
-    const struct config_doc *rules =
-        importer_peek(import, atl_arena_format(import->arena, "firewall/%s.fw", guest->vmid));
-    if (import->lacks_firewall && config_entry_is_on(config_doc_find(rules, "options"), "enable"))
+    if (guest->loses_firewall)
         importer_note(import, IMPORTER_ERROR, 0,
                       "the firewall protects %s on the source, and is off in this cluster; enable it, "
                       "or skip the part firewall",

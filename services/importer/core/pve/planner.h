@@ -30,9 +30,10 @@ struct importer_guest {
     const char *vmid;
     const char *node;
     const char *path;
-    const char *label; /* "VM 100 (web)" */
-    const char *pool;  /* may be NULL */
-    const char *rules; /* may be NULL */
+    const char *label;   /* "VM 100 (web)" */
+    const char *pool;    /* may be NULL */
+    const char *rules;   /* may be NULL */
+    bool loses_firewall; /* its rules act on the source, but would not here */
     struct config_doc *doc;
     struct importer_volume *volumes;
     size_t volume_count;

@@ -123,8 +123,6 @@ static enum atl_code end_wait(struct release_op op)
     op.holds = config_holds_read(op.tree, &arena);
     if (op.removes)
         remove_rules(&op);
-    else
-        release_entries(&op, CONFIG_CLUSTER_FIREWALL);
     release_guests(&op);
     release_entries(&op, "ha/resources.cfg");
     release_entries(&op, "jobs.cfg");

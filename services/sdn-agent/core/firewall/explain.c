@@ -51,17 +51,24 @@ const char *sdn_fw_origin_to_text(const struct sdn_fw_origin *origin, struct atl
                             atl_fw_rule_to_text(origin->entry, arena));
 }
 
-const char *sdn_fw_why_open(const struct atl_fw_file *cluster, const struct atl_fw_file *own,
+bool sdn_fw_covers_port(const struct atl_fw_file *guest, const struct sdn_port *port, uint32_t format)
+{
+    return port->follows_guest ? atl_fw_stands_alone(guest, format) : port->has_firewall;
+}
+
+const char *sdn_fw_why_open(const struct sdn_fw_input *input, const struct atl_fw_file *own,
                             const struct sdn_port *port)
 {
     static const char *const texts[ATL_FW_SCOPES] = {
         "the firewall of the cluster is off", "the firewall of the node is off",
         "the firewall of the guest is off", "the firewall of the vnet is off"};
-    if (!atl_fw_is_on(cluster, "enable"))
+    if (!atl_fw_cluster_allows(input->cluster, own, input->format))
         return texts[ATL_FW_CLUSTER];
     if (!atl_fw_is_on(own, "enable"))
         return texts[own->scope];
-    return port != NULL && !port->has_firewall ? "the interface lacks firewall=1" : NULL;
+    if (port == NULL || sdn_fw_covers_port(own, port, input->format))
+        return NULL;
+    return port->follows_guest ? "the interface lacks firewall=1" : "the interface has firewall=0";
 }
 
 /* --- the packet --- */
@@ -189,7 +196,7 @@ static const char *why_open_at(const struct sdn_fw_end *end, const struct atl_fw
                                const struct sdn_port *port)
 {
     return end->is_suspended ? "the firewall is suspended on the node"
-                             : sdn_fw_why_open(end->input->cluster, own, port);
+                             : sdn_fw_why_open(end->input, own, port);
 }
 
 static void pass_end(struct way *way, const struct sdn_fw_end *end, enum sdn_fw_direction direction)
@@ -312,12 +319,13 @@ static void note_running_port(const struct way *way, const struct sdn_fw_end *en
 {
     if (!end->differs_from_file)
         return;
+    const char *flag = end->port->has_firewall ? ",firewall=1" : ",firewall=0";
     pb_firewall_explanation_add_notes(
         way->answer, way->arena, NULL,
-        atl_arena_format(way->arena,
-                         "Unlike its configuration, %s runs with bridge=%s,firewall=%d on net%" PRIu32
-                         " until its next start.",
-                         end->label, end->port->bridge, end->port->has_firewall, end->port->nic));
+        atl_arena_format(
+            way->arena,
+            "Unlike its configuration, %s runs with bridge=%s%s on net%" PRIu32 " until its next start.",
+            end->label, end->port->bridge, end->port->follows_guest ? "" : flag, end->port->nic));
 }
 
 static void add_notes(const struct way *way)

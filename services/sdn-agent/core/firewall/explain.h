@@ -4,6 +4,7 @@
 
 #include "atoll/firewall/v1/firewall.pb-c.h"
 #include "core/firewall/chain.h"
+#include "pure/firewall_switches.h"
 
 struct sdn_fw_packet {
     const char *iface; /* of the node, or NULL */
@@ -36,8 +37,10 @@ struct sdn_fw_end {
     const struct atl_fw_file *vnet; /* of the port's bridge, or NULL */
 };
 
+/* True if the rules of the guest apply to this port, while they act. */
+bool sdn_fw_covers_port(const struct atl_fw_file *guest, const struct sdn_port *port, uint32_t format);
 /* Names the switch that leaves a guest's port or the node unfiltered, or returns NULL. `port` may be NULL. */
-const char *sdn_fw_why_open(const struct atl_fw_file *cluster, const struct atl_fw_file *own,
+const char *sdn_fw_why_open(const struct sdn_fw_input *input, const struct atl_fw_file *own,
                             const struct sdn_port *port);
 
 /* The message lacks the notes. Errors: ATL_E_INVALID the packet is not fully described. */

@@ -52,20 +52,28 @@ const char *sdn_fw_facts_link(const char *facts, const char *address, struct atl
     return NULL;
 }
 
+/* Returns the value of the setting `firewall`, or '-' without it. */
+static char switch_of(const struct sdn_port *port)
+{
+    if (port->follows_guest)
+        return '-';
+    return port->has_firewall ? '1' : '0';
+}
+
 bool sdn_fw_port_take_state(struct sdn_port *port, const struct sdn_port *running)
 {
     if (running == NULL ||
-        (port->has_firewall == running->has_firewall && strcmp(port->bridge, running->bridge) == 0))
+        (switch_of(port) == switch_of(running) && strcmp(port->bridge, running->bridge) == 0))
         return false;
     port->has_firewall = running->has_firewall;
+    port->follows_guest = running->follows_guest;
     memcpy(port->bridge, running->bridge, sizeof port->bridge);
     return true;
 }
 
 const char *sdn_fw_facts_of_port(const struct sdn_port *running, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, " plugged=%s=%d:%s", running->name, running->has_firewall,
-                            running->bridge);
+    return atl_arena_format(arena, " plugged=%s=%c:%s", running->name, switch_of(running), running->bridge);
 }
 
 const struct sdn_port *sdn_fw_facts_port(const char *facts, const char *name, struct atl_arena *arena)
@@ -76,5 +84,6 @@ const struct sdn_port *sdn_fw_facts_port(const char *facts, const char *name, st
         return NULL;
     struct sdn_port *port = atl_arena_new(arena, struct sdn_port);
     port->has_firewall = values.items[0][0] == '1';
+    port->follows_guest = values.items[0][0] == '-';
     return atl_copy(port->bridge, sizeof port->bridge, colon + 1) ? port : NULL;
 }

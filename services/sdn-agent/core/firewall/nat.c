@@ -43,7 +43,7 @@ struct atl_list sdn_fw_nat_targets(const struct sdn_fw_input *input, const struc
                                    struct atl_arena *arena)
 {
     struct atl_list targets = {0};
-    if (peer->is_suspended || sdn_fw_why_open(input->cluster, peer->file, NULL) != NULL)
+    if (peer->is_suspended || sdn_fw_why_open(input, peer->file, NULL) != NULL)
         return targets;
     const struct atl_list hidden = sdn_fw_facts_values(peer->facts, "private", NULL, arena);
     struct atl_list words = sdn_fw_facts_values(peer->facts, "address", NULL, arena);

@@ -8,6 +8,8 @@
 #include "pure/number.h"
 #include "pure/text.h"
 
+#define FOLLOWS ",follows=1" /* in a record */
+
 enum { MEGABYTE = 1 << 20, RATE_MIN_BYTES_S = 1024, RATE_MAX_MB_S = 1000000, MTU_MAX = 65535 };
 
 /* Reads at most `digits` digits without a leading zero, and advances *at. */
@@ -160,7 +162,8 @@ enum atl_code sdn_port_from_request(const Atoll__Network__V1__PortsRequest *requ
                             .address = {nic->ip, nic->ip6},
                             .hostname = request->hostname,
                             .link_down = nic->link_down,
-                            .has_firewall = nic->firewall};
+                            .has_firewall = nic->firewall,
+                            .follows_guest = !nic->has_firewall};
     set_mac(&port, nic->mac);
     if (!set_name(&port, request->container))
         return atl_fail(err, ATL_E_INVALID, NULL, "the guest's id is too long for the name of its link");
@@ -199,14 +202,17 @@ static bool read_setting(const char *key, const char *value, struct sdn_port *po
         port->trunks = value;
         return sdn_vlans_read(value, &(struct sdn_vlans){0});
     }
+    if (strcmp(key, "firewall") == 0) {
+        port->has_firewall = strcmp(value, "0") != 0;
+        port->follows_guest = false;
+        return true;
+    }
     if (strcmp(key, "mtu") == 0)
         port->mtu = read_number(value, MTU_MAX, &port->mtu) && port->mtu > 1 ? port->mtu : 0;
     else if (strcmp(key, "rate") == 0)
         port->rate_bytes_s = atl_double_from_text(value, &rate) ? rate_bytes_s(rate) : 0;
     else if (strcmp(key, "link_down") == 0)
         port->link_down = strcmp(value, "1") == 0;
-    else if (strcmp(key, "firewall") == 0)
-        port->has_firewall = strcmp(value, "0") != 0;
     else if (strcmp(key, "ip") == 0 || strcmp(key, "ip6") == 0)
         port->address[key[2] == '6' ? ATL_IPV6 : ATL_IPV4] = value;
     else
@@ -234,7 +240,7 @@ static bool read_settings(char *text, struct sdn_port *port)
 static void read_nic_line(char *line, uint32_t vmid, bool container, struct atl_arena *arena,
                           struct sdn_ports *ports)
 {
-    struct sdn_port port = {.vmid = vmid};
+    struct sdn_port port = {.vmid = vmid, .follows_guest = true};
     const char *at = line + strlen("net");
     if (!read_digits(&at, 2, &port.nic) || !atl_text_begins(at, ": ") || ports->count >= SDN_PORTS_MAX ||
         !read_settings(line + (at - line) + 2, &port) || port.bridge[0] == '\0' ||
@@ -267,8 +273,10 @@ void sdn_ports_read(const char *text, size_t length, uint32_t vmid, bool contain
 const char *sdn_port_record_to_text(const struct sdn_port_record *record, struct atl_arena *arena)
 {
     const struct sdn_port *port = &record->port;
-    const char *filter = port->has_firewall ? ",firewall=1" : "";
-    for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES && port->has_firewall; family++)
+    const bool may_filter = port->has_firewall || port->follows_guest;
+    const char *filter =
+        atl_arena_format(arena, ",firewall=%d%s", port->has_firewall, port->follows_guest ? FOLLOWS : "");
+    for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES && may_filter; family++)
         if (port->address[family] != NULL)
             filter = atl_arena_format(arena, "%s,%s=%.*s", filter, family == ATL_IPV4 ? "ip" : "ip6",
                                       (int)strcspn(port->address[family], ",\n"), port->address[family]);
@@ -300,6 +308,8 @@ bool sdn_port_record_from_text(const char *name, const char *text, struct atl_ar
         return false;
     (void)atl_copy(port->name, sizeof port->name, name); /* its length was checked */
     port->rate_bytes_s = numbers[RATE];
+    port->follows_guest = strstr(text, FOLLOWS) != NULL;
+    record.lacks_switch = strstr(text, ",firewall=") == NULL;
     record.index = (int)numbers[INDEX];
     record.bridge_index = (int)numbers[BRIDGE_INDEX];
     record.attachment = (enum sdn_attachment)numbers[ATTACHMENT];

@@ -21,7 +21,8 @@ struct sdn_port {
     const char *address[ATL_IP_FAMILIES]; /* `ip` and `ip6` of a container, or NULL */
     const char *hostname;                 /* of the guest, or NULL */
     bool link_down;
-    bool has_firewall;
+    bool has_firewall;  /* the guest's rules apply to it */
+    bool follows_guest; /* it has no setting `firewall`, so sdn_firewall_resolve() decides has_firewall */
 };
 
 struct sdn_ports {
@@ -84,7 +85,9 @@ struct sdn_port_record {
     int index;        /* of the link; another link with the same name is not plugged */
     int bridge_index; /* of port.bridge */
     enum sdn_attachment attachment;
-    bool is_stale; /* a change began and did not end, so the kernel may have any mixture */
+    bool is_stale;     /* a change began and did not end, so the kernel may have any mixture */
+    bool lacks_switch; /* its text does not tell firewall=0 from a missing setting, but the guest's file does
+                        */
 };
 
 const char *sdn_port_record_to_text(const struct sdn_port_record *record, struct atl_arena *arena);

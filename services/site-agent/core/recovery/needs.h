@@ -5,9 +5,10 @@
 #include "atoll/recovery/v1/recovery.pb-c.h"
 #include "pure/acl.h"
 
-/* These two kinds have the id of a guest at the other site as their name. */
+/* These three kinds have the id of a guest at the other site as their name. */
 #define SITE_NEED_PERMISSION "permission"
-#define SITE_NEED_FIREWALL   "firewall" /* the firewall filters the guest */
+#define SITE_NEED_FIREWALL   "firewall"        /* the firewall filters the guest */
+#define SITE_NEED_SWITCH     "firewall-switch" /* it does so only while the cluster has enable=1 */
 
 struct site_needs {
     Atoll__Recovery__V1__Need **items;

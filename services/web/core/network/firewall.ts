@@ -42,7 +42,7 @@ export function movetoOf(from: number, to: number): number {
 /** Returns the setting of an interface with another value of `firewall`. */
 export function withFirewall(setting: string, on: boolean): string {
     const others = setting.split(',').filter((part) => !part.startsWith('firewall='));
-    return [...others, ...(on ? ['firewall=1'] : [])].join(',');
+    return [...others, `firewall=${on ? 1 : 0}`].join(',');
 }
 
 export function parseLogLine(text: string): LogEntry | undefined {

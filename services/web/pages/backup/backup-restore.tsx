@@ -19,7 +19,7 @@ import type { FormNote, FormSpec } from '../../forms/use-form';
 import { confirm } from '../../ui/dialog';
 import { Note } from '../../ui/note';
 import { Facts, Loaded } from '../../ui/parts';
-import { keepFirewall, previewedRequest } from '../../ui/preview';
+import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/backups';
 import { t as common } from '../../texts/common';
 import { t as hardware } from '../../texts/hardware';
@@ -106,7 +106,7 @@ function choiceOfTarget({ node, freeId, original }: Plan): Partial<FormSpec> {
             return {
                 title,
                 verb: t('restore'),
-                ...previewedRequest(method, params, original.name, [keepFirewall()]),
+                ...previewedRequest(method, params, original.name),
             };
         },
     };

@@ -44,8 +44,11 @@ function switchesOf(scope: Scope, status: Status): Switch[] {
         ({ name = '', firewall, 'lacks-dhcp': lacksDhcp }) =>
             guest ? interfaceSwitch(guest, name, isOn(firewall), isOn(lacksDhcp)) : [],
     );
+    const isClusterOn = isOn(status['cluster-enabled']);
+    // A switch of the cluster that nobody has set does not concern a guest.
+    const needsCluster = isClusterOn || !isOn(status['cluster-allows']);
     return [
-        scopeSwitch(CLUSTER, isOn(status['cluster-enabled'])),
+        ...(needsCluster ? [scopeSwitch(CLUSTER, isClusterOn)] : []),
         scopeSwitch(scope, isOn(status.enabled), lackingDhcp(status).length > 0),
         ...interfaces,
     ];
@@ -162,9 +165,13 @@ export function SwitchWarning({ scope }: ScopeProps) {
     const options = useFresh(keyOf(scope, 'options'), () => read<Row>(scope, 'options')).data;
     if (!options || isOn(options.enable)) return null;
     const { refusal, flip } = scopeSwitch(scope, false);
+    const state = scope.kind === 'cluster' && options.enable === undefined ? 'unset' : 'off';
     return (
         <div class="fw-warning">
-            <Note text={t.known(`${scope.kind}-off`)} cure={{ label: t('turnOn'), refusal, run: flip }} />
+            <Note
+                text={t.known(`${scope.kind}-${state}`)}
+                cure={{ label: t('turnOn'), refusal, run: flip }}
+            />
         </div>
     );
 }

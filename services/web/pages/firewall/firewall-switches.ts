@@ -1,4 +1,4 @@
-// The switches that must all be on before the firewall filters: of the cluster, of a scope and of an interface.
+// The switches that decide whether the firewall filters: of the cluster, of a scope and of an interface.
 import { requestGuest } from '../../app/guest-calls';
 import { lacks } from '../../app/rights';
 import { withFirewall } from '../../core/network/firewall';

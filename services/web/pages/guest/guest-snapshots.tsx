@@ -14,7 +14,7 @@ import { FormPanel } from '../../forms/form';
 import { closePanel } from '../../forms/panel';
 import type { FormNote } from '../../forms/use-form';
 import { ask, confirm } from '../../ui/dialog';
-import { keepFirewall, previewed } from '../../ui/preview';
+import { previewed } from '../../ui/preview';
 import { t } from '../../texts/snapshots';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
@@ -101,7 +101,7 @@ export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
         ...previewed({
             calls: [call],
             name: guest.name,
-            options: [...(canKeep ? [keep] : []), ...(snapshot.vmstate ? [] : [start]), keepFirewall()],
+            options: [...(canKeep ? [keep] : []), ...(snapshot.vmstate ? [] : [start])],
         }),
     });
     if (answer) await runChange(`${t('rollBack')} · ${name}`, call(Object.fromEntries(answer) as Params));
