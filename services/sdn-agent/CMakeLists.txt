@@ -2,8 +2,8 @@ pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
 pkg_check_modules(CONNTRACK REQUIRED IMPORTED_TARGET libnetfilter_conntrack)
 atl_core(sdn_agent_core core/interfaces.c core/option.c core/show.c core/plan.c core/bridge_config.c LIBS atl_proto)
 target_include_directories(sdn_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-atl_library(sdn_agent_drivers drivers/netlink.c drivers/nft.c drivers/nft_session.c drivers/conntrack.c
-  LIBS sdn_agent_core atl_os PkgConfig::MNL PkgConfig::CONNTRACK)
+atl_library(sdn_agent_drivers drivers/netlink.c drivers/nft.c drivers/nft_session.c drivers/nft_table.c
+  drivers/conntrack.c LIBS sdn_agent_core atl_os PkgConfig::MNL PkgConfig::CONNTRACK)
 atl_service(sdn-agent main.c sdn.c record.c dhcp.c lease_release.c push.c rpc.c LIBS sdn_agent_drivers atl_store_client)
 add_subdirectory(nft)
 add_subdirectory(core/host)

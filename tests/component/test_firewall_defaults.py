@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """With the default settings, the firewall filters what it is asked to, and tenants stay apart."""
+import json
 import shlex
 import unittest
 from typing import Any
 
 import support_path  # noqa: F401
 from support.cases import NodeCase
+from support.wait import wait_for
 
 CLUSTER = "/cluster/firewall"
 
@@ -83,6 +85,24 @@ class FirewallDefaults(NodeCase):
         self.addCleanup(self.rest.put, f"{CLUSTER}/options", delete="enable")
         self.refused(500, "would lose its firewall", self.rest.post, self.env.path("qemu", 120, "incoming"),
                      config="memory: 64\n", firewall="[OPTIONS]\nenable: 1\n")
+
+    def test_a_private_network_takes_no_tunnel_of_a_guest(self) -> None:
+        self.atoll("network", "create", "lab", "10.63.0.0/24")
+        self.addCleanup(self.atoll, "network", "delete", "lab")
+        self.container(130, "bridge=vmbr0,ip=manual")
+        self.shell("ip address add 192.0.2.254/24 dev vmbr0")
+        self.addCleanup(self.shell, "ip address del 192.0.2.254/24 dev vmbr0")
+        self.connect(130, "192.0.2.1")
+        tag = self.rest.get("/cluster/sdn/vnets/lab")["tag"]
+        self.shell(f"nsenter -n -t {self.status('lxc', 130)['pid']} sh -ec 'ip link add own type vxlan id {tag} "
+                   "remote 192.0.2.254 dstport 4789; ip address add 10.63.0.250/24 dev own; ip link set own up'")
+
+        def count_arrivals() -> int:
+            self.reaches(130, "10.63.0.99")
+            return int(json.loads(self.shell("ip -json -stats link show vxlan_lab"))[0]["stats64"]["rx"]["packets"])
+        self.assertEqual(count_arrivals(), 0)
+        self.shell("nft delete table inet atoll_tunnels")
+        wait_for("the repair of the rules", 20, lambda: "inet atoll_tunnels" in self.shell("nft list tables"))
 
     def test_a_new_rule_that_refuses_is_in_force(self) -> None:
         place = self.env.path("firewall", "rules")

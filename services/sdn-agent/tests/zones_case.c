@@ -123,6 +123,7 @@ const char *zones_case_compile(const char *text, struct atl_arena *arena)
     atl_buf_printf(&out, "== steps\n");
     for (size_t i = 0; i < changes.count; i++)
         atl_buf_printf(&out, "%s\n", sdn_change_to_text(&changes.items[i], arena));
-    atl_buf_printf(&out, "== rules\n%s== frr.conf\n%s", elements, frr);
+    atl_buf_printf(&out, "== rules\n%s%s== frr.conf\n%s", elements,
+                   wanted.tunnel_rules != NULL ? strstr(wanted.tunnel_rules, "add rule") : "", frr);
     return atl_arena_strdup(arena, out.data);
 }

@@ -6,6 +6,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "pure/fnv.h"
+#include "pure/stored_format.h"
 #include "zones/state.h"
 
 #define PASS_PERIOD  (10 * ATL_SECOND)
@@ -68,6 +69,19 @@ static enum atl_code load_rules(struct sdn_zones *zones, struct sdn_snapshot *sn
     return ATL_OK;
 }
 
+/* These rules follow the links, because only the pass knows the ends of the tunnels. */
+static void guard_tunnels(struct sdn_zones *zones, struct sdn_pass *pass)
+{
+    struct atl_error err = {0};
+    const bool is_due = sdn_stored_format(zones->sdn) >= ATL_STORED_FORMAT_SEPARATION;
+    if (pass->wanted.routing == NULL) /* the pass has failed before it compiled the zones */
+        return;
+    if (sdn_nft_table_keep(zones->sdn->host, &zones->tunnel_rules, sdn_tunnel_rules_removal,
+                           is_due ? pass->wanted.tunnel_rules : NULL, &err) != ATL_OK &&
+        pass->wanted.tunnel_rules != NULL)
+        sdn_pass_report(pass, true, err.text);
+}
+
 /* Forwarding of IPv6 makes the node ignore router advertisements, so the administrator must decide. */
 static void enable_forwarding(struct sdn *sdn, struct sdn_pass *pass)
 {
@@ -127,6 +141,7 @@ static void end_pass(struct sdn_zones *zones)
         zones->lender = ATL_STEAL(zones->last);
     sdn_pass_free(&zones->last);
     zones->last = pass;
+    guard_tunnels(zones, pass);
     enable_forwarding(zones->sdn, pass);
     publish_ends(zones->sdn, pass);
     log_pass(zones, pass);

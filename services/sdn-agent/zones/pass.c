@@ -159,5 +159,6 @@ enum atl_code sdn_zones_teardown(const struct sdn *sdn, struct atl_error *err)
     }
     if (has_links)
         ATL_TRY(sdn_devices_sweep(devices, err));
+    ATL_TRY(sdn_nft_run(sdn->host, sdn_tunnel_rules_removal, NULL, err));
     return sdn_nft_run(sdn->host, sdn_zone_rules_removal, NULL, err);
 }

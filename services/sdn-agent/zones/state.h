@@ -5,6 +5,7 @@
 #include "atoll/sdn/v1/sdn.atl.h"
 #include "atoll/sdn/v1/status.atl.h"
 #include "core/zones/compile.h"
+#include "drivers/nft_table.h"
 #include "io/pool.h"
 #include "sdn.h"
 #include "zones/zones.h"
@@ -72,6 +73,7 @@ struct sdn_zones {
     uint32_t rules_generation;  /* of nftables, when it got them */
     uint64_t spared_hash;       /* of the host's bridges in them */
     uint64_t problems_hash;     /* suppresses repeated warnings in the log */
+    struct sdn_nft_table tunnel_rules;
     struct sdn_root_job jobs[SDN_ROOT_JOBS];
     struct sdn_waiter waiters[SDN_WAITERS_MAX];
     struct sdn_probe_op *probes[SDN_PROBES_MAX];

@@ -212,6 +212,7 @@ struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_
     for (size_t i = 0; i < config->files[SDN_SUBNETS].count; i++)
         compile_gateway(&compiler, &used, sdn_config_at(config, SDN_SUBNETS, i));
     sdn_compile_remote_guests(&compiler);
+    sdn_compile_tunnel_rules(&compiler);
     sdn_compile_routing(&compiler);
     sdn_network_index(&compiler.wanted.network, arena);
     allow_link_local(&compiler.wanted.network);

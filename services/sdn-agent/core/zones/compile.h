@@ -50,7 +50,9 @@ struct sdn_wanted {
     struct sdn_problems problems;
     Atoll__Sdn__V1__Routing *routing;
     Atoll__Sdn__V1__SwitchUplinks *switch_uplinks;
-    const char *ends; /* a line "ZONE ADDRESS" for each VXLAN zone that does not use the cluster address */
+    const char *ends; /* a line "ZONE ADDRESS" for each zone whose tunnels do not use the cluster address */
+    const char
+        *tunnel_rules; /* the commands that create the tables atoll_tunnels; NULL: the node has no tunnel */
     bool forwards_ipv4;
     bool forwards_ipv6;
 };
@@ -58,6 +60,9 @@ struct sdn_wanted {
 /* The result borrows from the configuration and the facts. It may be called in any thread. */
 struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_node_facts *facts,
                               struct atl_arena *arena);
+
+/* The commands that remove the tables of wanted.tunnel_rules. */
+extern const char sdn_tunnel_rules_removal[];
 
 /* --- rules.c --- */
 

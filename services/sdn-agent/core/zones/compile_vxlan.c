@@ -230,8 +230,7 @@ static const struct sdn_cluster_node *find_node(const struct sdn_node_facts *fac
     return ATL_FIND(facts->nodes, facts->node_count, name, name);
 }
 
-/* The address of a node in the zone, as that node has published it, or else its cluster address. */
-static struct atl_cidr end_of(const struct sdn_cluster_node *node, const char *zone)
+struct atl_cidr sdn_node_end(const struct sdn_cluster_node *node, const char *zone)
 {
     const size_t length = strlen(zone);
     for (const char *line = node->ends; *line != '\0'; line += strcspn(line, "\n"), line += *line == '\n') {
@@ -260,7 +259,7 @@ static void add_remote_guest(struct sdn_compiler *compiler, const struct sdn_gue
     if (node == NULL)
         return;
     struct sdn_entry entry = {.link = sdn_compiler_name(compiler, "vxlan", nic->bridge),
-                              .remote = end_of(node, state->zone->id),
+                              .remote = sdn_node_end(node, state->zone->id),
                               .is_floating = nic->is_migrating};
     memcpy(entry.mac, nic->mac, sizeof entry.mac);
     bool is_peer = false;
@@ -279,7 +278,8 @@ void sdn_compile_remote_guests(struct sdn_compiler *compiler)
     for (size_t i = 0; i < compiler->config->files[SDN_ZONES].count && own != NULL; i++) {
         const struct sdn_zone_state *state = &compiler->zones[i];
         const char *local = state->tunnel.local.text;
-        if (has_static_peers(state) && local[0] != '\0' && strcmp(local, atl_cidr_of(own->address).text) != 0)
+        if (state->zone != NULL && !state->is_cut_off && local[0] != '\0' &&
+            strcmp(local, atl_cidr_of(own->address).text) != 0)
             atl_buf_printf(&ends, "%s %s\n", state->zone->id, local);
     }
     compiler->wanted.ends = atl_arena_strdup(compiler->arena, ends.data ?: "");

@@ -68,6 +68,14 @@ void sdn_compile_vxlan_uplink(struct sdn_compiler *compiler, const struct sdn_zo
 /* Adds the forwarding entries of the guests on other nodes, and fills wanted.ends. */
 void sdn_compile_remote_guests(struct sdn_compiler *compiler);
 
+/* Returns the address of a node in the zone, as that node has published it, or else its cluster address. */
+struct atl_cidr sdn_node_end(const struct sdn_cluster_node *node, const char *zone);
+
+/* --- tunnel_rules.c --- */
+
+/* Fills wanted.tunnel_rules. */
+void sdn_compile_tunnel_rules(struct sdn_compiler *compiler);
+
 /* --- compile_routing.c --- */
 
 void sdn_compile_fabrics(struct sdn_compiler *compiler);
