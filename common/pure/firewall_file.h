@@ -9,6 +9,9 @@
 #include "pure/digest.h"
 
 #define ATL_FW_CLUSTER_PATH "firewall/cluster.fw"
+/* The sets of the cluster with which an upgrade and an import keep zones routed to each other. */
+#define ATL_FW_UPGRADED_ZONES "upgraded-zones"
+#define ATL_FW_IMPORTED_ZONES "imported-zones"
 
 enum atl_fw_scope { ATL_FW_CLUSTER, ATL_FW_NODE, ATL_FW_GUEST, ATL_FW_VNET, ATL_FW_SCOPES };
 

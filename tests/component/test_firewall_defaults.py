@@ -104,6 +104,27 @@ class FirewallDefaults(NodeCase):
         self.shell("nft delete table inet atoll_tunnels")
         wait_for("the repair of the rules", 20, lambda: "inet atoll_tunnels" in self.shell("nft list tables"))
 
+    def test_a_node_routes_between_zones_only_with_a_rule(self) -> None:
+        for zone in ("ann", "ben"):
+            self.rest.post("/cluster/sdn/zones", zone=zone, type="simple")
+        for number, (zone, vnet) in enumerate((("ann", "web"), ("ann", "db"), ("ben", "shop")), 1):
+            self.rest.post("/cluster/sdn/vnets", vnet=vnet, zone=zone)
+            self.rest.post(f"/cluster/sdn/vnets/{vnet}/subnets", type="subnet", subnet=f"10.6{number}.1.0/24",
+                           gateway=f"10.6{number}.1.1", snat=1)
+        self.rest.wait(self.rest.put("/cluster/sdn"))
+        for number, vnet in enumerate(("web", "db", "shop"), 1):
+            self.container(140 + number, f"bridge={vnet},ip=manual")
+            self.connect(140 + number, f"10.6{number}.1.5", f"10.6{number}.1.1")
+
+        def explain() -> str:
+            return str(self.rest.get(f"{CLUSTER}/explain", to=141, proto="icmp", source="10.63.1.5", dest="10.61.1.5",
+                                     **{"from": 143})["verdict"])
+        self.assertEqual((self.reaches(142, "10.61.1.5"), self.reaches(143, "10.61.1.5"), explain()), (True, False, "DROP"))
+        self.rest.post(f"{CLUSTER}/rules", type="forward", action="ACCEPT", source="+sdn/shop-all", dest="10.61.1.5", enable=1)
+        self.addCleanup(self.rest.delete, f"{CLUSTER}/rules/0")
+        self.assertEqual((self.reaches(143, "10.61.1.5"), explain()), (True, "ACCEPT"))
+        self.assertEqual((self.reaches(143, "10.62.1.5"), self.reaches(141, "10.63.1.5")), (False, False))
+
     def test_a_new_rule_that_refuses_is_in_force(self) -> None:
         place = self.env.path("firewall", "rules")
         for action in ("DROP", "REJECT", "ACCEPT"):

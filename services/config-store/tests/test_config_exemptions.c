@@ -48,8 +48,30 @@ static void a_firewall_that_did_not_filter_does_not_begin_to(void **state)
     }
 }
 
+static void zones_that_were_routed_to_each_other_get_a_rule(void **state)
+{
+    static const char subnets[] = "subnet: ann-10.1.0.0-24\n\tvnet a\n\tgateway 10.1.0.1\n\n"
+                                  "subnet: ann-10.9.0.0-24\n\tvnet c\n\n"
+                                  "subnet: ben-fd00::-64\n\tvnet b\n\tgateway fd00::1\n";
+    static const char *const cases[][3] = {
+        {"simple: ann\n\nsimple: ben\n", "[RULES]\nFORWARD DROP -p 47\n",
+         "[RULES]\nFORWARD DROP -p 47\nFORWARD ACCEPT -source +dc/upgraded-zones -dest +dc/upgraded-zones "
+         "# These zones reach each other [id=r0000001]\n\n[IPSET upgraded-zones]\n10.1.0.0/24\nfd00::/64\n"},
+        {"simple: ann\n\nsimple: ben\n", ON "policy_forward: DROP\n", ON "policy_forward: DROP\n"},
+        {"simple: ann\n\nvxlan: ben\n\tlocal-gateway 1\n", ON, ON}};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        struct config_tree tree;
+        migrate(&tree, (const char *const[]){"sdn/running/zones.cfg", cases[i][0], "sdn/running/subnets.cfg",
+                                             subnets, "firewall/cluster.fw", cases[i][1], NULL});
+        assert_string_equal(config_tree_text(&tree, "firewall/cluster.fw"), cases[i][2]);
+        config_tree_done(&tree);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_firewall_that_did_not_filter_does_not_begin_to)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(zones_that_were_routed_to_each_other_get_a_rule),
+                                       cmocka_unit_test(a_firewall_that_did_not_filter_does_not_begin_to)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

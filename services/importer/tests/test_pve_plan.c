@@ -148,6 +148,22 @@ static void an_import_neither_begins_nor_ends_the_filtering_of_a_guest(void **st
     }
 }
 
+static void imported_zones_stay_routed_to_each_other(void **state)
+{
+    static const char files[] = "==> sdn/zones.cfg\nsimple: ann\n\nsimple: ben\n==> sdn/subnets.cfg\n"
+                                "subnet: ann-10.1.0.0-24\n\tvnet aa\n\tgateway 10.1.0.1\n\n"
+                                "subnet: ben-10.2.0.0-24\n\tvnet bb\n\tgateway 10.2.0.1\n"
+                                "==> firewall/cluster.fw\n[RULES]\nIN DROP\n";
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "");
+    (void)plan(&rig, files);
+    assert_has(text_of(&rig, "firewall/cluster.fw"), "IN DROP\nFORWARD ACCEPT -source +dc/imported-zones");
+    assert_has(text_of(&rig, "firewall/cluster.fw"), "[IPSET imported-zones]\n10.1.0.0/24\n10.2.0.0/24\n");
+    (void)plan(&rig, files);
+    assert_int_equal(rig.changes.count, 0);
+}
+
 static void a_backup_key_is_never_lost_or_replaced(void **state)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
@@ -454,6 +470,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(old_spellings_are_converted),
+        cmocka_unit_test(imported_zones_stay_routed_to_each_other),
         cmocka_unit_test(an_import_neither_begins_nor_ends_the_filtering_of_a_guest),
         cmocka_unit_test(nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster),
         cmocka_unit_test(a_user_of_this_cluster_gets_only_the_fields_that_it_lacks),

@@ -86,6 +86,14 @@ static const struct node_check node_exempt_switches = {
               "their firewall option needs_switches.",
 };
 
+static const struct node_check node_exempt_zones = {
+    .code = "exempt-zones",
+    .kind = "exemption",
+    .text = "An upgrade or import has kept the zones in these IP sets routed to each other: {1}.",
+    .remedy = "To separate the zones, delete the forward rule of the cluster that names the set, and then "
+              "the set. To keep the routes, rename the set.",
+};
+
 static const struct node_check node_firewall_suspended = {
     .code = "firewall-suspended",
     .kind = "firewall",

@@ -73,8 +73,10 @@ static void add_exemption(struct node_checks *checks, const struct node_check *c
 enum atl_code node_check_exemptions(struct atl_oneshot *call, struct node_checks *checks,
                                     struct atl_error *err)
 {
+    static const char *const routed[] = {ATL_FW_IMPORTED_ZONES, ATL_FW_UPGRADED_ZONES};
     struct firewall_files files = {0};
     struct atl_list owners = {0};
+    struct atl_list sets = {0};
     if (!checks->leads && !checks->is_thorough)
         return ATL_OK;
     ATL_TRY(read_firewall_files(call, &files, err));
@@ -84,5 +86,9 @@ enum atl_code node_check_exemptions(struct atl_oneshot *call, struct node_checks
             atl_list_add(&owners, atl_arena_strndup(call->arena, name, strcspn(name, ".")), call->arena);
     }
     add_exemption(checks, &node_exempt_switches, "switches", &owners);
+    for (size_t i = 0; i < ATL_COUNT(routed); i++)
+        if (atl_fw_section_find(files.cluster, ATL_FW_SET, routed[i]) != NULL)
+            atl_list_add(&sets, routed[i], call->arena);
+    add_exemption(checks, &node_exempt_zones, "zones", &sets);
     return ATL_OK;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "apply/client.h"
+#include "core/firewall/barrier.h"
 #include "core/firewall/explain.h"
 #include "drivers/port_links.h"
 #include "firewall/state.h"
@@ -64,9 +65,10 @@ static void compile_shared(struct sdn_firewall *firewall)
     firewall->filters_vnet = false;
     for (struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
         port->is_compiled = false;
+    struct sdn_fw_context context = {.input = firewall->input, .arena = arena};
+    firewall->barrier = sdn_fw_barrier_text(&context, firewall->node);
     if (firewall->is_suspended)
         return;
-    struct sdn_fw_context context = {.input = firewall->input, .arena = arena};
     const struct sdn_config *zones = firewall->input->zones;
     if (sdn_fw_why_open(firewall->input, firewall->node, NULL) == NULL)
         sdn_fw_objects_add_node(&firewall->objects, &context, firewall->node);
@@ -276,6 +278,19 @@ static void on_loader_end(const struct atl_process_end *end, void *user)
     sdn_fw_waiters_resume(firewall);
 }
 
+/* A faulty configuration of the zones leaves their links in place, so it leaves the barrier too. */
+static void keep_barrier(struct sdn_firewall *firewall)
+{
+    struct atl_error err = {0};
+    if (firewall->input == NULL || sdn_zones_running(firewall->sdn)->fault != NULL)
+        return;
+    const bool has_failed = sdn_nft_table_keep(firewall->sdn->host, &firewall->loaded_barrier,
+                                               sdn_fw_barrier_removal, firewall->barrier, &err) != ATL_OK;
+    if (has_failed && !firewall->has_barrier_failed)
+        atl_log(ATL_WARNING, "firewall-failed", "cannot load the barrier between the zones: %s", err.text);
+    firewall->has_barrier_failed = has_failed;
+}
+
 static void begin_load(struct sdn_firewall *firewall, size_t loop_bytes_max)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -284,6 +299,8 @@ static void begin_load(struct sdn_firewall *firewall, size_t loop_bytes_max)
     struct atl_error error = {0};
     const bool is_new = firewall->input == NULL;
     struct sdn_fw_objects wanted = collect_objects(firewall, true, &arena);
+    if (is_new)
+        keep_barrier(firewall);
     *load =
         (struct sdn_fw_load){.replaces = !firewall->is_loaded || firewall->must_replace || !is_on(firewall)};
     if (!is_on(firewall)) {
@@ -429,6 +446,7 @@ void sdn_firewall_repair(struct sdn_firewall *firewall)
             sdn_fw_outdate(firewall);
     }
     sdn_firewall_update(firewall);
+    keep_barrier(firewall);
     sdn_fw_forget_connections(firewall);
 }
 
@@ -617,5 +635,6 @@ void sdn_firewall_close(struct sdn_firewall **pointer)
 
 enum atl_code sdn_firewall_tear_down(struct sdn *sdn, struct atl_error *err)
 {
+    ATL_TRY(sdn_nft_run(sdn->host, sdn_fw_barrier_removal, NULL, err));
     return remove_tables(sdn, err);
 }

@@ -6,6 +6,7 @@
 #include "core/firewall/holdings.h"
 #include "core/firewall/objects.h"
 #include "core/firewall/options.h"
+#include "drivers/nft_table.h"
 #include "sdn.h"
 
 /* In the agent's state folder. */
@@ -48,6 +49,7 @@ struct sdn_firewall {
     struct sdn_fw_input *input; /* NULL: outdated */
     const struct atl_fw_file *node;
     struct sdn_fw_objects objects; /* of the node and the vnets */
+    const char *barrier;           /* see core/firewall/barrier.h */
     uint64_t members_hash;
     bool filters_vnet;
     bool may_have_new_members;
@@ -64,6 +66,8 @@ struct sdn_firewall {
     bool is_removed;     /* the kernel has no tables */
     bool must_replace;   /* the kernel has refused the last difference */
     uint32_t generation; /* of nftables, when the tables were last seen */
+    struct sdn_nft_table loaded_barrier;
+    bool has_barrier_failed;
     uint64_t saved_hash;
     uint64_t helpers_hash;
     struct atl_error error;        /* of the last load */

@@ -40,5 +40,6 @@ typedef void config_migration_fn(const struct config_tree *tree, struct config_o
 config_migration_fn config_migrate_identities;
 config_migration_fn config_migrate_realms;
 config_migration_fn config_migrate_firewall_switches;
+config_migration_fn config_migrate_zone_routes;
 
 #endif

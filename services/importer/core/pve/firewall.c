@@ -2,6 +2,7 @@
  * Imports the firewall. The rules of the old hosts could lock the administrator out, so they are stored only
  * while the nodes' firewall is off. The confirmation switches it on, with the usual check against a lockout.
  */
+#include "core/import/routed_zones.h"
 #include "core/migrations/migrations.h"
 #include "core/pve/planner.h"
 #include "pure/firewall_switches.h"
@@ -186,6 +187,25 @@ static void copy_guest_file(struct importer_import *import, const struct importe
         importer_put(import, kept.path, kept.bytes, kept.size);
 }
 
+static void keep_zones_routed(struct importer_import *import, bool is_on_at_source)
+{
+    const struct config_entry *options =
+        config_doc_find(importer_peek(import, CONFIG_CLUSTER_FIREWALL), "options");
+    if (importer_skips(import, "sdn") ||
+        (is_on_at_source && atl_text_is(config_entry_get(options, "policy_forward"), "DROP")))
+        return;
+    const char *text =
+        config_keep_zones_routed(import->in.tree, importer_peek(import, "sdn/zones.cfg"),
+                                 importer_peek(import, "sdn/subnets.cfg"), ATL_FW_IMPORTED_ZONES);
+    if (text == NULL)
+        return;
+    importer_focus(import, "sdn/zones.cfg");
+    importer_note(import, IMPORTER_CHANGE, 0,
+                  "a forward rule for the set " ATL_FW_IMPORTED_ZONES
+                  " keeps the zones routed to each other");
+    importer_put_text(import, CONFIG_CLUSTER_FIREWALL, text);
+}
+
 void importer_firewall(struct importer_import *import)
 {
     struct config_doc *ours = config_doc_load(import->in.tree, CONFIG_CLUSTER_FIREWALL, import->arena);
@@ -197,6 +217,7 @@ void importer_firewall(struct importer_import *import)
         .is_on_at_source = config_entry_is_on(
             config_doc_find(importer_peek(import, CONFIG_CLUSTER_FIREWALL), "options"), "enable")};
     merge_cluster_file(import, ours, is_on);
+    keep_zones_routed(import, switches.is_on_at_source);
     for (size_t at = 0; (file = importer_take_next(import, "nodes/*/host.fw", &at)) != NULL;)
         copy_host_file(import, file, is_on);
     for (size_t at = 0; (file = importer_take_next(import, "firewall/*.fw", &at)) != NULL;)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/firewall/v1/firewall.msg.h"
+#include "core/firewall/barrier.h"
 #include "core/firewall/nat.h"
 #include "core/firewall/paths.h"
 #include "core/zones/compile.h"
@@ -274,6 +275,22 @@ static void pass_barrier(struct way *way)
         end_at_gap(way, (struct sdn_fw_gap){atl_arena_format(way->arena, "zone %s", zone), reason});
 }
 
+static void pass_between_zones(struct way *way)
+{
+    const struct sdn_fw_end *from = &way->ends[0];
+    const struct sdn_fw_end *to = &way->ends[1];
+    if (has_ended(way) || from->port == NULL || to->port == NULL || !is_routed(way, from, to) ||
+        !sdn_fw_barrier_separates(from->input, from->port->bridge, to->port->bridge) ||
+        !is_routed(way, to, from))
+        return;
+    struct sdn_fw_context context = {.input = from->input, .arena = way->arena};
+    struct sdn_fw_packet packet = way->packet;
+    packet.iface = from->port->bridge;
+    const struct sdn_fw_chain chain = sdn_fw_barrier_chain(&context, from->node);
+    add_step(way, atl_arena_format(way->arena, "node %s, between zones", from->node_name), NULL, &chain,
+             &packet);
+}
+
 static void pass_rules_of_peer(struct way *way)
 {
     const struct sdn_fw_end *from = &way->ends[0];
@@ -362,6 +379,7 @@ enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
     pass_end(&way, &ends[0], SDN_FW_OUT);
     pass_barrier(&way);
     end_at_gap(&way, sdn_fw_path_find_gap(ends, answer->dest, arena));
+    pass_between_zones(&way);
     const struct atl_fw_file *passed = pass_network(&way, &ends[0], &ends[1], NULL);
     pass_nat(&way);
     (void)pass_network(&way, &ends[1], &ends[0], passed);

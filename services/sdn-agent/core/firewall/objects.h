@@ -60,6 +60,8 @@ void sdn_fw_objects_add_node(struct sdn_fw_objects *objects, struct sdn_fw_conte
 void sdn_fw_objects_add_peers(struct sdn_fw_objects *objects, struct sdn_fw_context *context);
 void sdn_fw_objects_add_vnet(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
                              const struct atl_fw_file *file, const char *vnet);
+/* Returns the rules of a chain that uses no named set. */
+const char *sdn_fw_chain_to_text(const struct sdn_fw_context *context, const struct sdn_fw_chain *chain);
 /* The number under which a vnet without a gateway tracks its connections. */
 uint16_t sdn_fw_zone_number(const char *vnet);
 /* Tracks the connections of a vnet apart from all others. The node must have no address on it. */

@@ -210,6 +210,14 @@ static void add_chain(struct sdn_fw_objects *objects, const struct sdn_fw_contex
     atl_buf_done(&writer.uses);
 }
 
+const char *sdn_fw_chain_to_text(const struct sdn_fw_context *context, const struct sdn_fw_chain *chain)
+{
+    struct sdn_fw_objects objects = {0};
+    add_chain(&objects, context, chain);
+    atl_assert(objects.count == 1);
+    return objects.items[0].content;
+}
+
 static void add_element(struct sdn_fw_objects *objects, enum sdn_fw_table table, const char *name,
                         const char *value, struct atl_arena *arena)
 {
