@@ -18,7 +18,7 @@ atl_core(atl_console websocket.c console_ticket.c LIBS PkgConfig::CRYPTO)
 atl_core(atl_replica replica_record.c LIBS atl_pure atl_proto)
 
 atl_core(atl_references guest_owner.c marks.c references.c reference_readers.c firewall_file.c firewall_read.c
-  firewall_switches.c LIBS atl_identity atl_pure atl_proto)
+  firewall_switches.c exemptions.c LIBS atl_identity atl_pure atl_proto)
 
 atl_core(atl_backup_jobs backup_jobs.c LIBS atl_pure atl_proto)
 

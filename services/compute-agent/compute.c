@@ -22,7 +22,6 @@
 #include "core/node/host_info.h"
 #include "core/vm/config.h"
 #include "guest/boot.h"
-#include "guest/tags.h"
 #include "host/module.h"
 #include "io/fs.h"
 #include "io/log.h"
@@ -185,7 +184,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     own,
                                     NULL};
     compute->tree_cache = atl_tree_cache_open(compute->bus, prefixes);
-    compute_tags_follow(compute);
+    compute->all_guests = atl_tree_cache_open(compute->bus, (const char *const[]){"nodes/", NULL});
     compute->authorizer = atl_authorizer_new(compute->bus, compute->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/compute-agent", compute->options.state_dir);
     compute->cluster =

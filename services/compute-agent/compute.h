@@ -45,7 +45,7 @@ struct compute_agent {
     struct atl_loop *loop;
     struct atl_bus *bus;
     struct atl_tree_cache *tree_cache; /* user.cfg, storage.cfg, datacenter.cfg, nodes/NODE/, .state/key/ */
-    struct atl_tree_cache *all_guests; /* nodes/; usually NULL, see guest/tags.h */
+    struct atl_tree_cache *all_guests; /* nodes/; it may lag behind tree_cache */
     struct atl_authorizer *authorizer;
     struct atl_cluster *cluster;
     struct atl_tasks *tasks; /* the spool; see common/task/task.h */
@@ -124,7 +124,8 @@ ATL_MUST_CHECK enum atl_code compute_check_settings(const struct compute_agent *
                                                     struct atl_request *request,
                                                     const struct compute_difference *difference,
                                                     struct atl_error *err);
-/* Its part for the addresses and names that other guests have on a vnet (claims.c). Errors: ATL_E_DENIED. */
+/* Its part for the addresses and names that other guests have (claims.c). Errors: ATL_E_DENIED;
+ * ATL_E_UNAVAILABLE. */
 ATL_MUST_CHECK enum atl_code compute_check_claims(const struct compute_agent *compute,
                                                   struct atl_request *request,
                                                   const struct compute_difference *difference,

@@ -10,6 +10,7 @@ from support.cases import NodeCase
 from support.wait import wait_for
 
 CLUSTER = "/cluster/firewall"
+RAW_SOCKET = 'import select, socket; s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW); s.bind(("eth0", 0x88b5))'
 
 
 class FirewallDefaults(NodeCase):
@@ -124,6 +125,47 @@ class FirewallDefaults(NodeCase):
         self.addCleanup(self.rest.delete, f"{CLUSTER}/rules/0")
         self.assertEqual((self.reaches(143, "10.61.1.5"), explain()), (True, "ACCEPT"))
         self.assertEqual((self.reaches(143, "10.62.1.5"), self.reaches(141, "10.63.1.5")), (False, False))
+
+    def test_a_tenant_cannot_use_the_mac_address_of_another_guest(self) -> None:
+        mac = "BC:24:11:00:01:50"
+        self.container(150, f"bridge=vmbr0,hwaddr={mac}", start=False)
+        self.task("qemu", vmid=153, memory=64, net0="virtio,bridge=vmbr0")
+        own = self.container(151, "bridge=vmbr0,ip=manual")
+        self.container(152, "bridge=vmbr0,ip=manual")
+        tenant = self.client("ben@pve", ("/vms/151", "PVEVMAdmin"), ("/vms/154", "PVEVMAdmin"), ("/vms/153", "PVETemplateUser"),
+                             ("/sdn/zones/localnetwork", "PVESDNUser"))
+        self.refused(403, "another guest has", tenant.put, f"{own}/config", net1=f"name=eth1,bridge=vmbr0,hwaddr={mac.lower()}")
+        tenant.wait(tenant.post(self.env.path("qemu", 153, "clone"), newid=154))
+        self.connect(151, "192.0.2.1")
+        self.connect(152, "192.0.2.2")
+        for address, passes in ((mac, False), ("02:00:00:00:00:09", True)):
+            self.run_in(151, f"ip link set eth0 address {address}")
+            self.assertEqual(self.reaches(151, "192.0.2.2"), passes)
+
+    def passes_frame(self, sender: int, receiver: int, vlan: int) -> bool:
+        """Sends a broadcast with this tag, or without one."""
+        def in_guest(vmid: int, script: str) -> str:
+            return f"nsenter -n -t {self.status('lxc', vmid)['pid']} python3 -c '{RAW_SOCKET}; {script}'"
+        frame = "ff" * 6 + "020000000001" + (f"8100{vlan:04x}" if vlan else "") + "88b5" + "00" * 50
+        listen = in_guest(receiver, "print(flush=True); print(len(select.select([s], [], [], 1.5)[0]))")
+        send = in_guest(sender, f's.send(bytes.fromhex("{frame}"))')
+        return self.shell(f"{listen} | {{ read -r ready; {send}; cat; }}").strip() == "1"
+
+    def test_a_guest_in_a_pool_gets_only_the_untagged_vlan(self) -> None:
+        self.rest.post("/pools", poolid="shop")
+        for vmid in (160, 161):
+            self.container(vmid, "bridge=vmbr0,ip=manual")
+            self.run_in(vmid, "ip link set eth0 up")
+        self.assertTrue(self.passes_frame(160, 161, 30))
+        self.rest.put("/pools", poolid="shop", vms=160)
+        wait_for("the separation", 10, lambda: not self.passes_frame(160, 161, 30))
+        self.assertEqual((self.passes_frame(161, 160, 30), self.passes_frame(160, 161, 0)), (False, True))
+        text = self.atoll("store", "show", f"nodes/{self.env.name}/lxc/160.conf")
+        identity = text.split("#atoll-identity: 160 ")[1].split()[0]
+        for comment in (" # 160", ""):
+            self.atoll("store", "put", "sdn/exemptions", "-", text_in=f"vlans {identity}{comment}\n")
+            wait_for("the exemption", 10, lambda: self.passes_frame(160, 161, 30))
+            self.assertEqual("other guests: 160." in self.exemptions(), bool(comment))
 
     def test_a_new_rule_that_refuses_is_in_force(self) -> None:
         place = self.env.path("firewall", "rules")

@@ -20,6 +20,12 @@ static struct atl_file copy_cached(const struct compute_agent *compute, const ch
     return file != NULL ? *file : (struct atl_file){0};
 }
 
+uint32_t compute_stored_format(const struct compute_agent *compute)
+{
+    const struct atl_file file = copy_cached(compute, ATL_STORED_FORMAT_FILE);
+    return atl_stored_format_read(file.bytes, file.size);
+}
+
 char *compute_firewall_keep_on(const struct compute_agent *compute, uint32_t vmid, char *rules,
                                struct atl_arena *arena)
 {

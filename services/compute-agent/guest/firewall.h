@@ -5,6 +5,9 @@
 #include "compute.h"
 #include "guest/task.h"
 
+/* Returns the stored format of the tree; see pure/stored_format.h. */
+uint32_t compute_stored_format(const struct compute_agent *compute);
+
 /* Returns the rules of a backup (may be NULL) with the present switches of the guest, if its firewall is on.
  */
 char *compute_firewall_keep_on(const struct compute_agent *compute, uint32_t vmid, char *rules,

@@ -13,22 +13,6 @@ static struct atl_tag_policy read_policy(const struct atl_file *file, struct atl
     return file != NULL ? atl_tag_policy_read(file->bytes, file->size, arena) : (struct atl_tag_policy){0};
 }
 
-static void on_options_change(const char *path, const struct atl_file *file, void *user)
-{
-    struct compute_agent *compute = user;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)path;
-    if (read_policy(file, &arena).access != ATL_TAGS_EXISTING)
-        atl_tree_cache_close(&compute->all_guests);
-    else if (compute->all_guests == NULL)
-        compute->all_guests = atl_tree_cache_open(compute->bus, (const char *const[]){"nodes/", NULL});
-}
-
-void compute_tags_follow(struct compute_agent *compute)
-{
-    atl_tree_cache_on_change(compute->tree_cache, "datacenter.cfg", on_options_change, compute);
-}
-
 struct tag_search {
     struct atl_subject subject;
     struct atl_arena *arena;
@@ -70,7 +54,7 @@ bool compute_tags_describe(const struct compute_agent *compute, struct atl_reque
     /* Only the agent's main cache is sure to have the changes that the caller has seen. */
     atl_tree_cache_each(compute->tree_cache, "nodes/", add_guest_tags, &search);
     search.skipped = atl_arena_format(arena, "nodes/%s/", compute->options.node);
-    const bool is_complete = compute->all_guests != NULL && atl_tree_cache_ready(compute->all_guests);
+    const bool is_complete = atl_tree_cache_ready(compute->all_guests);
     if (is_complete)
         atl_tree_cache_each(compute->all_guests, "nodes/", add_guest_tags, &search);
     difference->existing_tags = atl_arena_strdup(arena, search.tags.length > 0 ? search.tags.data : "");

@@ -4,9 +4,6 @@
 
 #include "compute.h"
 
-/* Keeps compute->all_guests open while user-tag-access needs the tags of other nodes. */
-void compute_tags_follow(struct compute_agent *compute);
-
 /*
  * Fills tag_policy and existing_tags of the difference, in the request's arena. Returns false while the tags
  * of other nodes are needed, but not known yet.

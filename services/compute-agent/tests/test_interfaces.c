@@ -65,9 +65,31 @@ static void only_new_claims_on_the_same_vnet_meet_a_reservation(void **state)
         find_held(copy, config_with(NET ",rate=1", "ip6=fd00::5/64", &arena), HELD "ready", &arena), "");
 }
 
+static void a_mac_address_is_held_by_a_guest_on_the_same_bridge(void **state)
+{
+    static const struct {
+        const char *file;
+        bool is_held;
+    } cases[] = {
+        {"net3: name=eth0,bridge=vmbr0,hwaddr=bc:24:11:00:00:0a\n", true},
+        {"memory: 64\n\n[PENDING]\nnet0: virtio=BC:24:11:00:00:0A,bridge=vmbr0\n", true},
+        {"net0: virtio=BC:24:11:00:00:0A,bridge=vmbr01\nnet1: virtio=BC:24:11:00:00:0B,bridge=vmbr0\n",
+         false},
+        {"memory: 64\n\n[old]\nnet0: virtio=BC:24:11:00:00:0A,bridge=vmbr0\n", false}};
+    struct compute_claim claim = {COMPUTE_CLAIM_MAC, "net0", "vmbr0", "BC:24:11:00:00:0A"};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        bool is_held = false;
+        compute_claims_match_guest(&(const struct compute_claims){.items = &claim, .count = 1}, cases[i].file,
+                                   &is_held);
+        assert_int_equal(is_held, cases[i].is_held);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_part_of_an_interface_affects_a_running_vm),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_mac_address_is_held_by_a_guest_on_the_same_bridge),
+                                       cmocka_unit_test(each_part_of_an_interface_affects_a_running_vm),
                                        cmocka_unit_test(only_new_claims_on_the_same_vnet_meet_a_reservation)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

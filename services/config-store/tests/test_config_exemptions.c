@@ -2,6 +2,8 @@
 #include "atl_test.h"
 
 #include "core/migrations/migrations.h"
+#include "pure/exemptions.h"
+#include "pure/guest_identity.h"
 #include "pure/stored_format.h"
 
 #define ON     "[OPTIONS]\nenable: 1\n"
@@ -69,9 +71,30 @@ static void zones_that_were_routed_to_each_other_get_a_rule(void **state)
     }
 }
 
+static void guests_keep_their_vlans_under_their_identity(void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct config_tree tree;
+    const char *identities[2];
+    (void)state;
+    migrate(&tree, (const char *const[]){"nodes/n1/lxc/100.conf", NET "\n", "nodes/n1/lxc/101.conf",
+                                         NET ",trunks=5;6\n", "nodes/n1/lxc/102.conf", NET ",tag=5\n",
+                                         "nodes/n1/lxc/103.conf", NET "\n", "user.cfg",
+                                         "pool:shop::100,101,102::\n", NULL});
+    for (uint32_t i = 0; i < ATL_COUNT(identities); i++) {
+        const struct config_file *file = config_tree_guest(&tree, 100 + i);
+        identities[i] = atl_guest_identity_read(file->bytes, file->size, 100 + i, &arena);
+    }
+    assert_string_equal(
+        config_tree_text(&tree, ATL_EXEMPTIONS_FILE),
+        atl_arena_format(&arena, "vlans %s # 100\nmacs %s # 101\n", identities[0], identities[1]));
+    config_tree_done(&tree);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(zones_that_were_routed_to_each_other_get_a_rule),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(guests_keep_their_vlans_under_their_identity),
+                                       cmocka_unit_test(zones_that_were_routed_to_each_other_get_a_rule),
                                        cmocka_unit_test(a_firewall_that_did_not_filter_does_not_begin_to)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "atoll/import/v1/pve.msg.h"
 #include "atoll/start/v1/check.msg.h"
 #include "import_rig.h"
+#include "pure/guest_identity.h"
 
 #define VM      "==> nodes/pve1/qemu-server/100.conf\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n"
 #define VM_HERE "nodes/n1/qemu-server/100.conf"
@@ -160,6 +161,22 @@ static void imported_zones_stay_routed_to_each_other(void **state)
     (void)plan(&rig, files);
     assert_has(text_of(&rig, "firewall/cluster.fw"), "IN DROP\nFORWARD ACCEPT -source +dc/imported-zones");
     assert_has(text_of(&rig, "firewall/cluster.fw"), "[IPSET imported-zones]\n10.1.0.0/24\n10.2.0.0/24\n");
+    (void)plan(&rig, files);
+    assert_int_equal(rig.changes.count, 0);
+}
+
+static void an_imported_guest_of_a_pool_keeps_its_vlans(void **state)
+{
+    static const char files[] =
+        VM "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n==> user.cfg\npool:shop::100::\n";
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "");
+    (void)plan(&rig, files);
+    const char *guest = text_of(&rig, VM_HERE);
+    assert_string_equal(text_of(&rig, "sdn/exemptions"),
+                        atl_arena_format(&rig.arena, "vlans %s # 100\n",
+                                         atl_guest_identity_read(guest, strlen(guest), 100, &rig.arena)));
     (void)plan(&rig, files);
     assert_int_equal(rig.changes.count, 0);
 }
@@ -470,6 +487,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(old_spellings_are_converted),
+        cmocka_unit_test(an_imported_guest_of_a_pool_keeps_its_vlans),
         cmocka_unit_test(imported_zones_stay_routed_to_each_other),
         cmocka_unit_test(an_import_neither_begins_nor_ends_the_filtering_of_a_guest),
         cmocka_unit_test(nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster),

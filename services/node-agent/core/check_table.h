@@ -77,6 +77,15 @@ static const struct node_check node_disk_failing = {
     .remedy = "Check that its data has a backup, and replace the disk.",
 };
 
+static const struct node_check node_exempt_guests = {
+    .code = "exempt-guests",
+    .kind = "exemption",
+    .text = "An upgrade or import has let these guests keep all VLANs, or send with the MAC addresses of "
+            "other guests: {1}.",
+    .remedy = "Run 'atoll store edit sdn/exemptions'. Remove the line of each guest that does not need it, "
+              "and the comment from each line that must stay.",
+};
+
 static const struct node_check node_exempt_switches = {
     .code = "exempt-switches",
     .kind = "exemption",

@@ -6,7 +6,9 @@
 #include "core/check_table.h"
 #include "health/checks.h"
 #include "pure/array.h"
+#include "pure/exemptions.h"
 #include "pure/firewall_switches.h"
+#include "pure/guest_identity.h"
 #include "pure/stored_format.h"
 
 struct firewall_files {
@@ -70,6 +72,30 @@ static void add_exemption(struct node_checks *checks, const struct node_check *c
                                                 .words = {node_name_some(names, checks->cluster.arena)}});
 }
 
+/* An administrator confirms a line by removing its comment. The lines of deleted guests have no effect. */
+static enum atl_code check_exempt_guests(struct atl_oneshot *call, struct node_checks *checks,
+                                         struct atl_error *err)
+{
+    struct atl_file record;
+    struct atl_file *files = NULL;
+    size_t count = 0;
+    struct atl_list ids = {0};
+    ATL_TRY(atl_oneshot_read(call, ATL_EXEMPTIONS_FILE, &record, err));
+    const struct atl_list unconfirmed =
+        atl_exemptions_read_unconfirmed(record.size > 0 ? record.bytes : "", call->arena);
+    if (unconfirmed.count > 0)
+        ATL_TRY(atl_oneshot_list(call, "nodes/", &files, &count, err));
+    for (size_t i = 0; i < count; i++) {
+        const char *name = strrchr(files[i].path, '/') + 1;
+        const char *identity = atl_guest_identity_read(files[i].bytes, files[i].size, 0, call->arena);
+        if (atl_exemptions_have(&unconfirmed, ATL_EXEMPT_VLANS, identity) ||
+            atl_exemptions_have(&unconfirmed, ATL_EXEMPT_MACS, identity))
+            atl_list_add(&ids, atl_arena_strndup(call->arena, name, strcspn(name, ".")), call->arena);
+    }
+    add_exemption(checks, &node_exempt_guests, "guests", &ids);
+    return ATL_OK;
+}
+
 enum atl_code node_check_exemptions(struct atl_oneshot *call, struct node_checks *checks,
                                     struct atl_error *err)
 {
@@ -90,5 +116,5 @@ enum atl_code node_check_exemptions(struct atl_oneshot *call, struct node_checks
         if (atl_fw_section_find(files.cluster, ATL_FW_SET, routed[i]) != NULL)
             atl_list_add(&sets, routed[i], call->arena);
     add_exemption(checks, &node_exempt_zones, "zones", &sets);
-    return ATL_OK;
+    return check_exempt_guests(call, checks, err);
 }

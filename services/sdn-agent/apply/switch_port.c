@@ -31,6 +31,8 @@ static void add_port_words(const Atoll__Network__V1__SwitchPort *port, const str
     if (port->trunks != NULL) {
         *word++ = format_trunks(vlans, arena);
         *word++ = "vlan_mode=native-untagged";
+    } else if (port->tag == 0 && port->untagged) {
+        *word++ = "trunks=0";
     }
     if (port->mtu == 0)
         return;

@@ -3,6 +3,7 @@
 #define SDN_PORTS_KEEPER_H
 
 #include "core/ports/rules.h"
+#include "core/ports/separation.h"
 #include "ports/ports.h"
 #include "sdn.h"
 
@@ -14,6 +15,18 @@ struct sdn_plugged {
     uint64_t failure_hash;  /* suppresses repeated failures in the log */
 };
 
+struct sdn_separation_state {
+    struct atl_arena input_arena;
+    struct atl_list exemptions;
+    struct sdn_guest_nics nics;
+    struct atl_arena loaded_arena;
+    struct sdn_separation loaded;
+    uint32_t generation; /* of the ruleset, when it got `loaded` */
+    bool has_inputs;
+    bool is_loaded;
+    bool is_current; /* neither the inputs nor the ports have changed since */
+};
+
 struct sdn_port_op;
 
 struct sdn_port_keeper {
@@ -21,6 +34,7 @@ struct sdn_port_keeper {
     struct sdn_plugged *plugged;
     struct sdn_port_rules rules; /* as in the kernel, if generation is current */
     uint32_t generation;         /* of the ruleset; 0: unknown */
+    struct sdn_separation_state separation;
     uint64_t failure_hash;
     struct sdn_port_op *ops; /* oldest first */
     size_t op_count;
@@ -46,6 +60,16 @@ ATL_MUST_CHECK enum atl_code sdn_base_rule_refresh(struct sdn_port_keeper *keepe
 /* Runs the commands that sdn_port_rules_put() has collected. */
 ATL_MUST_CHECK enum atl_code sdn_base_rule_commit(struct sdn_port_keeper *keeper,
                                                   const struct atl_buf *commands, struct atl_error *err);
+
+/* --- separation.c --- */
+
+void sdn_separation_open(struct sdn_port_keeper *keeper);
+void sdn_separation_close(struct sdn_port_keeper *keeper);
+/* Sets is_untagged. The value stays while the tree is not known. */
+void sdn_separation_resolve(struct sdn_port_keeper *keeper, struct sdn_port *port);
+/* Loads the rules for the plugged ports, and for `changed` (may be NULL). Errors: ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code sdn_separation_update(struct sdn_port_keeper *keeper,
+                                                   const struct sdn_port *changed, struct atl_error *err);
 
 /* --- op.c --- */
 

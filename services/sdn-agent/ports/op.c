@@ -40,8 +40,9 @@ struct sdn_port_op {
     bool is_planned;
     bool is_waiting; /* for a callback */
     struct sdn_apply_op *call;
-    struct atl_call *barrier;     /* asks for the revision */
-    struct atl_revision revision; /* that the cache must reach, so that the guest's rules are current */
+    struct atl_call *barrier; /* asks for the revision */
+    struct atl_revision
+        revision; /* that the cache must reach, so that the guest's rules and pool are current */
     struct atl_error error;
 };
 
@@ -77,6 +78,7 @@ static void call_switch(struct sdn_port_op *op, struct sdn_port_step *step)
     if (step->action == SDN_PORT_JOIN_SWITCH) {
         change.bridge = step->other;
         pb_network_switch_port_set_tag(&change, port->tag);
+        pb_network_switch_port_set_untagged(&change, port->is_untagged);
         pb_network_switch_port_set_mtu(&change, (uint32_t)step->number);
         pb_network_switch_port_copy_trunks(&change, &op->arena, port->trunks);
     }
@@ -160,6 +162,7 @@ static enum atl_code plan_port(struct sdn_port_op *op, struct atl_error *err)
     if (plugged != NULL && op->job == SDN_JOB_REPAIR)
         *port = sdn_port_copy(&plugged->record.port, &op->arena);
     sdn_firewall_resolve(op->keeper->sdn->firewall, port);
+    sdn_separation_resolve(op->keeper, port);
     ATL_TRY(put_name(op->keeper, SDN_SET_GUESTS, port->name, true, err));
     ATL_TRY(read_links(op, &links, err));
     struct sdn_port_facts facts = sdn_port_facts_read(op->keeper, port, plugged, &links);
@@ -176,6 +179,7 @@ static enum atl_code plan_port(struct sdn_port_op *op, struct atl_error *err)
     }
     ATL_TRY(sdn_port_plan_plug(port, &facts, &op->arena, &op->plan, err));
     ATL_TRY(sdn_firewall_put_port(op->keeper->sdn->firewall, port, err));
+    ATL_TRY(sdn_separation_update(op->keeper, port, err));
     return record_beginning(op, facts.record, err);
 }
 
@@ -386,10 +390,7 @@ static void ask_for_revision(struct sdn_port_op *op)
 {
     Atoll__Store__V1__ListRequest list = pb_store_list_request();
     const struct atl_call_options options = {.deadline = RETRY_AFTER};
-    bool has_firewall = false;
-    for (size_t i = 0; i < op->ports.count; i++)
-        has_firewall |= op->ports.ports[i].has_firewall || op->ports.ports[i].follows_guest;
-    if (op->job != SDN_JOB_PLUG || !has_firewall)
+    if (op->job != SDN_JOB_PLUG)
         return;
     pb_store_list_request_add_prefix(&list, &op->arena, NULL, ATL_FW_CLUSTER_PATH);
     pb_store_list_request_set_names_only(&list, true);

@@ -32,6 +32,7 @@ struct sdn_port_keeper *sdn_ports_open(struct sdn *sdn)
     sdn->hooks.is_mac_plugged = is_mac_plugged;
     sdn->hooks.resume_ports = sdn_port_ops_resume;
 
+    sdn_separation_open(keeper);
     sdn_port_records_load(keeper);
     for (const struct sdn_plugged *plugged = keeper->plugged; plugged != NULL; plugged = plugged->next)
         sdn_firewall_note_port(sdn->firewall, &plugged->record.port);
@@ -46,6 +47,7 @@ void sdn_ports_close(struct sdn_port_keeper **keeper)
     sdn_port_ops_free(*keeper);
     sdn_port_records_free(*keeper);
     sdn_port_rules_done(&(*keeper)->rules);
+    sdn_separation_close(*keeper);
     free(ATL_STEAL(*keeper));
 }
 
@@ -127,7 +129,9 @@ static bool repair_plugged(struct sdn_port_keeper *keeper, const struct sdn_link
             continue;
         if (plugged->record.attachment == SDN_ON_SWITCH) /* only there a filtered port has other links */
             sdn_firewall_resolve(keeper->sdn->firewall, &port);
-        if (sdn_port_plan_plug(&port, &facts, arena, &plan, NULL) == ATL_OK && plan.count == 0) {
+        sdn_separation_resolve(keeper, &port);
+        if (sdn_port_plan_plug(&port, &facts, arena, &plan, NULL) == ATL_OK && plan.count == 0 &&
+            port.is_untagged == plugged->record.port.is_untagged) {
             plugged->failure_hash = 0;
             continue;
         }
@@ -162,6 +166,7 @@ static enum atl_code repair_all(struct sdn_port_keeper *keeper, const struct sdn
     ATL_TRY(sdn_base_rule_refresh(keeper, err));
     unplug_vanished(keeper, links);
     ATL_TRY(cover_ports(keeper, configured, links, err));
+    ATL_TRY(sdn_separation_update(keeper, NULL, err));
     if (uses_filters(keeper))
         ATL_TRY(sdn_linux_read_vlans(keeper->sdn->host, links, err));
     /* After a change, `links` is out of date. The kernel's event causes another round. */
@@ -193,6 +198,7 @@ enum atl_code sdn_ports_tear_down(struct sdn *sdn, struct atl_error *err)
     while (keeper.plugged != NULL)
         sdn_port_records_remove(&keeper, keeper.plugged->record.port.name);
     sdn_port_rules_write(NULL, &commands);
+    atl_buf_text(&commands, sdn_separation_removal);
     ATL_TRY(sdn_nft_run(sdn->host, commands.data, NULL, err));
     ATL_TRY(sdn->driver->observe(sdn->host, &arena, &state, err));
     return remove_leftovers(sdn, &state.links, &arena, err);

@@ -53,6 +53,7 @@ enum atl_code sdn_port_records_put(struct sdn_port_keeper *keeper, const struct 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sdn_plugged *plugged = sdn_port_records_find(keeper, record->port.name);
     const char *text = sdn_port_record_to_text(record, &arena);
+    keeper->separation.is_current = false;
     copy_record(plugged ?: add_plugged(keeper), record);
     return sdn_write_file(keeper->sdn->record.folder, record->port.name, text, err);
 }
@@ -71,6 +72,7 @@ void sdn_port_records_remove(struct sdn_port_keeper *keeper, const char *name)
     while (*link != NULL && strcmp((*link)->record.port.name, name) != 0)
         link = &(*link)->next;
     (void)!sdn_write_file(keeper->sdn->record.folder, name, NULL, NULL); /* a leftover names no link */
+    keeper->separation.is_current = false;
     if (*link != NULL)
         free_plugged(link);
 }

@@ -3,6 +3,7 @@
 
 #include "core/ports/plan.h"
 #include "core/ports/rules.h"
+#include "core/ports/separation.h"
 
 enum { BRIDGE, TAP, UPLINK, LINKS_MAX = 8 };
 
@@ -261,6 +262,55 @@ static void the_base_rule_is_read_back_unless_it_was_damaged(void **state)
     assert_false(sdn_port_rules_read(text.data, &read));
 }
 
+static void an_untagged_port_has_one_vlan(void **state)
+{
+    struct bench *bench = *state;
+    struct sdn_port_record record = {.port = read_port(bench, "bridge=vmbr0")};
+    struct sdn_vlans vlans;
+    sdn_port_vlans(&record.port, 1, &vlans);
+    assert_true(sdn_vlans_has(&vlans, 30));
+    record.port.is_untagged = true;
+    assert_true(sdn_port_record_from_text("tap100i0", sdn_port_record_to_text(&record, &bench->arena),
+                                          &bench->arena, &bench->record));
+    sdn_port_vlans(&bench->record.port, 1, &vlans);
+    assert_true(sdn_vlans_has(&vlans, 1) && !sdn_vlans_has(&vlans, 30));
+}
+
+/* Returns the commands for a port of VM 100, beside three interfaces of other guests. */
+static const char *separate(struct bench *bench, const char *settings, bool is_exempt)
+{
+    ATL_BUF_AT_EXIT struct atl_buf commands = {0};
+    struct sdn_guest_nics nics = {0};
+    const struct sdn_port port = read_port(bench, settings);
+    sdn_guest_nics_read(
+        "nodes/n1/qemu-server/100.conf",
+        "net1: virtio=02:00:00:00:00:11,bridge=vmbr0\nnet2: virtio=02:00:00:00:00:21,bridge=vmbr1\n",
+        &bench->arena, &nics);
+    sdn_guest_nics_read(
+        "nodes/n2/qemu-server/200.conf",
+        "net0: virtio=02:00:00:00:00:21,bridge=vmbr0\nnet1: virtio=02:00:00:00:00:22,bridge=vmbr0,tag=5\n"
+        "net2: virtio=02:00:00:00:00:23,bridge=vmbr1\n",
+        &bench->arena, &nics);
+    const struct sdn_separation rules = sdn_separation_compile(
+        &(const struct sdn_separated_port){.port = &port, .is_exempt = is_exempt}, 1, &nics, &bench->arena);
+    sdn_separation_write(&rules, &rules, &commands);
+    assert_int_equal(commands.length, 0);
+    sdn_separation_write(&rules, NULL, &commands);
+    return atl_arena_strdup(&bench->arena, commands.data);
+}
+
+static void a_port_drops_the_mac_addresses_of_other_guests_in_its_vlan(void **state)
+{
+    const char *plain = separate(*state, "bridge=vmbr0", false);
+    assert_non_null(strstr(plain, "{ 02:00:00:00:00:21 }"));
+    assert_non_null(strstr(plain, "\"tap100i0\" . 02:00:00:00:00:11"));
+    assert_null(strstr(plain, "\"tap100i0\" . 02:00:00:00:00:21"));
+    assert_null(strstr(plain, "00:22"));
+    assert_null(strstr(plain, "00:23"));
+    assert_non_null(strstr(separate(*state, "bridge=vmbr0,trunks=5", false), "{ 02:00:00:00:00:22 }"));
+    assert_string_equal(separate(*state, "bridge=vmbr0", true), sdn_separation_removal);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -273,6 +323,8 @@ int main(void)
         CASE(a_bridge_that_cannot_carry_the_vlans_is_refused),
         CASE(a_port_leaves_open_vswitch_before_it_joins_another_bridge),
         CASE(a_new_link_loses_the_entry_that_open_vswitch_has_kept),
+        CASE(an_untagged_port_has_one_vlan),
+        CASE(a_port_drops_the_mac_addresses_of_other_guests_in_its_vlan),
         CASE(an_attached_port_is_adopted_without_steps),
         CASE(ports_are_read_from_the_current_settings_and_from_records),
         CASE(the_base_rule_is_read_back_unless_it_was_damaged),

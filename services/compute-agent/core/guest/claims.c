@@ -6,8 +6,10 @@
 
 #include "atoll/sdn/v1/address.atl.h"
 #include "core/guest/ports.h"
+#include "core/vm/config.h"
 #include "pure/array.h"
 #include "pure/ip.h"
+#include "pure/text.h"
 
 static void add_claim(struct compute_claims *claims, struct compute_claim claim, struct atl_arena *arena)
 {
@@ -109,4 +111,29 @@ uint32_t compute_claims_match(const struct compute_claims *claims, const char *p
     for (size_t i = 0; i < claims->count; i++)
         is_held[i] = is_claim_of(&claims->items[i], file->vnet, values[claims->items[i].kind]);
     return file->vmid;
+}
+
+/* Reads the present and the pending settings, which come before the snapshots. */
+static bool has_mac_on_bridge(const char *plain, const struct compute_claim *claim)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (strcasestr(plain, claim->value) == NULL)
+        return false;
+    const char *bridge = atl_arena_format(&arena, "bridge=%s", claim->bridge);
+    char *rest = atl_arena_strdup(&arena, plain);
+    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        if (line[0] == '[' && strcmp(line, "[PENDING]") != 0 && strchr(line, ':') == NULL)
+            break;
+        if (atl_text_begins(line, "net") && compute_list_has(line, bridge) &&
+            strcasestr(line, claim->value) != NULL)
+            return true;
+    }
+    return false;
+}
+
+void compute_claims_match_guest(const struct compute_claims *claims, const char *plain, bool *is_held)
+{
+    for (size_t i = 0; i < claims->count; i++)
+        is_held[i] =
+            claims->items[i].kind == COMPUTE_CLAIM_MAC && has_mac_on_bridge(plain, &claims->items[i]);
 }

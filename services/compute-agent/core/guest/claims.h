@@ -1,4 +1,4 @@
-/* Compares what a guest's new settings claim on a vnet with what the IPAM has given to others. Pure. */
+/* Compares what a guest's new settings claim with what other guests have. Pure. */
 #ifndef COMPUTE_CORE_GUEST_CLAIMS_H
 #define COMPUTE_CORE_GUEST_CLAIMS_H
 
@@ -31,5 +31,9 @@ struct compute_claims compute_new_claims(const struct compute_difference *differ
  */
 uint32_t compute_claims_match(const struct compute_claims *claims, const char *path, const char *text,
                               bool *is_held);
+
+/* Sets is_held[i] for each MAC address that a guest has on the same bridge. `plain` is the file of that
+ * guest. */
+void compute_claims_match_guest(const struct compute_claims *claims, const char *plain, bool *is_held);
 
 #endif

@@ -59,6 +59,9 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
         if (is_copied || strchr(disk->volid, ':') != NULL)
             compute_setting_clear(config, disk->name);
     }
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL)
+            config->net[i]->value->macaddr = NULL; /* the clone gets its own */
 
     const Atoll__Qemu__V1__Config *source = start->file.main->config;
     Atoll__Qemu__V1__Config inherited = pb_qemu_config();

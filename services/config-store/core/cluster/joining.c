@@ -7,6 +7,7 @@
 #include "core/tree/backup_keys.h"
 #include "pure/acl.h"
 #include "pure/array.h"
+#include "pure/exemptions.h"
 #include "pure/firewall_switches.h"
 #include "pure/references.h"
 
@@ -178,6 +179,21 @@ static void check_aliases(struct joining *joining, const struct atl_fw_file *own
             add_collision(joining, "alias", name,
                           other == NULL ? "is missing in the cluster" : "differs in the cluster");
     }
+}
+
+static void bring_exemptions(const struct joining *joining)
+{
+    ATL_BUF_AT_EXIT struct atl_buf lines = {0};
+    const char *text = config_tree_text(joining->cluster, ATL_EXEMPTIONS_FILE);
+    const struct atl_list theirs = atl_exemptions_read(text, joining->arena);
+    const struct atl_list own =
+        atl_exemptions_read(config_tree_text(joining->own, ATL_EXEMPTIONS_FILE), joining->arena);
+    for (size_t i = 0; i < own.count; i++)
+        if (!atl_list_has(&theirs, own.items[i]))
+            atl_buf_printf(&lines, "%s\n", own.items[i]);
+    if (lines.length > 0)
+        config_ops_put_text(joining->ops, ATL_EXEMPTIONS_FILE,
+                            atl_exemptions_extend(text, lines.data, joining->arena));
 }
 
 static void bring_firewall(struct joining *joining)
@@ -418,6 +434,7 @@ enum atl_code config_joining_plan(const struct config_tree *own, const struct co
     store_document(&joining, storages);
 
     bring_firewall(&joining);
+    bring_exemptions(&joining);
     bring_folder(&joining, "bin/", false);
     bring_folder(&joining, "retired/", false);
     bring_folder(&joining, atl_arena_format(ops->arena, "nodes/%s/", node), true);

@@ -14,6 +14,7 @@ static const struct {
     {6, "defaults of realms", config_migrate_realms},
     {6, "switches of the firewall", config_migrate_firewall_switches},
     {6, "routes between zones", config_migrate_zone_routes},
+    {6, "exemptions of guests", config_migrate_exemptions},
 };
 
 uint32_t config_format_of(const struct config_tree *tree)

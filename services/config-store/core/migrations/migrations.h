@@ -41,5 +41,6 @@ config_migration_fn config_migrate_identities;
 config_migration_fn config_migrate_realms;
 config_migration_fn config_migrate_firewall_switches;
 config_migration_fn config_migrate_zone_routes;
+config_migration_fn config_migrate_exemptions; /* it needs the identities */
 
 #endif

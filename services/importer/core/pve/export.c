@@ -18,7 +18,7 @@ struct export_op {
 static bool is_exported(const char *path)
 {
     static const char *const states[] = {"sdn/running/", "sdn/.lock", "sdn/.version", "retired/",
-                                         "priv/lock/",   ".folders/", "bin/"};
+                                         "priv/lock/",   ".folders/", "bin/",         "sdn/exemptions"};
     for (size_t i = 0; i < ATL_COUNT(states); i++)
         if (config_path_below(path, states[i]))
             return false;

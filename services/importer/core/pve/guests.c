@@ -209,6 +209,8 @@ char *importer_guest_text(const struct importer_import *import, const struct imp
     const uint32_t vmid = guest->old.vmid;
     const struct config_file *here = config_tree_guest(import->in.tree, vmid);
     const char *text = config_doc_write(guest->doc);
+    if (guest->identity != NULL)
+        return atl_guest_identity_write(text, guest->identity, vmid, import->arena);
     if (here != NULL)
         return atl_guest_identity_carry(text, here->bytes, here->size, vmid, import->arena);
     return atl_guest_identity_carry(text, guest->file->bytes, guest->file->size, vmid, import->arena);

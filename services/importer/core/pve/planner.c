@@ -306,6 +306,7 @@ struct importer_import *importer_plan(const struct importer_input *input, struct
     importer_firewall(import);
     for (size_t i = 0; i < import->guests.count; i++)
         importer_adapt_guest(import, import->guests.items[i].value);
+    importer_exempt_guests(import);
     if (import->is_remote) {
         importer_accounts(import);
         importer_plan_moves(import);

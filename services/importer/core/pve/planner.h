@@ -30,10 +30,11 @@ struct importer_guest {
     const char *vmid;
     const char *node;
     const char *path;
-    const char *label;   /* "VM 100 (web)" */
-    const char *pool;    /* may be NULL */
-    const char *rules;   /* may be NULL */
-    bool loses_firewall; /* its rules act on the source, but would not here */
+    const char *label;    /* "VM 100 (web)" */
+    const char *pool;     /* may be NULL */
+    const char *rules;    /* may be NULL */
+    const char *identity; /* that an exemption names; NULL: the store chooses one */
+    bool loses_firewall;  /* its rules act on the source, but would not here */
     struct config_doc *doc;
     struct importer_volume *volumes;
     size_t volume_count;
@@ -173,6 +174,8 @@ void importer_settings(struct importer_import *import);
 void importer_sdn(struct importer_import *import);
 void importer_firewall(struct importer_import *import);
 void importer_adapt_guest(struct importer_import *import, struct importer_guest *guest);
+/* Records the exemptions that keep the VLANs of the new guests working; see pure/exemptions.h. */
+void importer_exempt_guests(struct importer_import *import);
 void importer_plan_moves(struct importer_import *import);
 void importer_storages(struct importer_import *import);
 void importer_guests(struct importer_import *import);

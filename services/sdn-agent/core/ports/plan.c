@@ -186,7 +186,7 @@ void sdn_port_vlans(const struct sdn_port *port, uint32_t untagged, struct sdn_v
         sdn_vlans_add(ret_vlans, untagged, untagged);
     if (port->trunks != NULL)
         (void)sdn_vlans_read(port->trunks, ret_vlans); /* checked when the port was read */
-    else if (port->tag == 0)
+    else if (port->tag == 0 && !port->is_untagged)
         sdn_vlans_add(ret_vlans, 2, SDN_VLAN_MAX);
 }
 
@@ -216,6 +216,7 @@ static bool needs_rewiring(const struct planner *planner, const char *master)
         return true;
     if (wanted->attachment == SDN_ON_SWITCH &&
         (known->port.mtu != port->mtu || known->port.has_firewall != port->has_firewall ||
+         known->port.is_untagged != port->is_untagged ||
          (is_kind(planner->bridge, "openvswitch") && planner->link->master == 0) ||
          (port->has_firewall && sdn_links_find(planner->facts->links, planner->relay.near) == NULL)))
         return true;

@@ -8,7 +8,9 @@
 #include "pure/number.h"
 #include "pure/text.h"
 
-#define FOLLOWS ",follows=1" /* in a record */
+/* The flags that only a record has. */
+#define FOLLOWS  ",follows=1"
+#define UNTAGGED ",untagged=1"
 
 enum { MEGABYTE = 1 << 20, RATE_MIN_BYTES_S = 1024, RATE_MAX_MB_S = 1000000, MTU_MAX = 65535 };
 
@@ -275,7 +277,8 @@ const char *sdn_port_record_to_text(const struct sdn_port_record *record, struct
     const struct sdn_port *port = &record->port;
     const bool may_filter = port->has_firewall || port->follows_guest;
     const char *filter =
-        atl_arena_format(arena, ",firewall=%d%s", port->has_firewall, port->follows_guest ? FOLLOWS : "");
+        atl_arena_format(arena, ",firewall=%d%s%s", port->has_firewall, port->follows_guest ? FOLLOWS : "",
+                         port->is_untagged ? UNTAGGED : "");
     for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES && may_filter; family++)
         if (port->address[family] != NULL)
             filter = atl_arena_format(arena, "%s,%s=%.*s", filter, family == ATL_IPV4 ? "ip" : "ip6",
@@ -309,6 +312,7 @@ bool sdn_port_record_from_text(const char *name, const char *text, struct atl_ar
     (void)atl_copy(port->name, sizeof port->name, name); /* its length was checked */
     port->rate_bytes_s = numbers[RATE];
     port->follows_guest = strstr(text, FOLLOWS) != NULL;
+    port->is_untagged = strstr(text, UNTAGGED) != NULL;
     record.lacks_switch = strstr(text, ",firewall=") == NULL;
     record.index = (int)numbers[INDEX];
     record.bridge_index = (int)numbers[BRIDGE_INDEX];

@@ -21,6 +21,7 @@ struct sdn_port {
     const char *address[ATL_IP_FAMILIES]; /* `ip` and `ip6` of a container, or NULL */
     const char *hostname;                 /* of the guest, or NULL */
     bool link_down;
+    bool is_untagged;   /* it has neither tag nor trunks, and still carries no tagged frames */
     bool has_firewall;  /* the guest's rules apply to it */
     bool follows_guest; /* it has no setting `firewall`, so sdn_firewall_resolve() decides has_firewall */
 };
