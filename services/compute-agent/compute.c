@@ -174,6 +174,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     "mapping/",
                                     "virtual-guest/",
                                     "sdn/vnets.cfg",
+                                    "sdn/firewall/",
                                     COMPUTE_RESERVATIONS,
                                     ATL_TIES_VNETS,
                                     ATL_TIES_ZONES,

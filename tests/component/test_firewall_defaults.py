@@ -167,6 +167,20 @@ class FirewallDefaults(NodeCase):
             wait_for("the exemption", 10, lambda: self.passes_frame(160, 161, 30))
             self.assertEqual("other guests: 160." in self.exemptions(), bool(comment))
 
+    def test_a_tenant_cannot_join_a_tag_that_the_rule_of_another_trusts(self) -> None:
+        for vmid in (170, 171, 172):
+            self.task("qemu", vmid=vmid, memory=64)
+        tenant = self.client("cara@pve", ("/vms/171", "PVEVMAdmin"), ("/vms/172", "PVEVMAdmin"))
+        for place, tag in ((self.env.path("qemu", 170, "firewall"), "web"), (self.env.path("qemu", 172, "firewall"), "own")):
+            self.rest.post(f"{place}/rules", type="in", action="ACCEPT", source=f"+tag/{tag}", enable=1)
+        self.rest.post(f"{CLUSTER}/groups", group="blocked")
+        self.rest.post(f"{CLUSTER}/groups/blocked", type="in", action="DROP", source="+tag/suspect")
+        config = self.env.path("qemu", 171, "config")
+        self.rest.put(config, tags="suspect")
+        self.refused(403, "setting the tag 'web'", tenant.put, config, tags="suspect;WEB")
+        self.refused(403, "removing the tag 'suspect'", tenant.put, config, delete="tags")
+        tenant.put(config, tags="suspect;own;webshop")
+
     def test_a_new_rule_that_refuses_is_in_force(self) -> None:
         place = self.env.path("firewall", "rules")
         for action in ("DROP", "REJECT", "ACCEPT"):

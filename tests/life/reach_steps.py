@@ -160,7 +160,7 @@ class Steps:
     def tags(self) -> None:
         guest = self.some_guest()
         guest.tags = tuple(tag for tag in TAGS if tag not in guest.tags) or TAGS[:1]
-        self.do(guest, "put", "config", tags=";".join(guest.tags))
+        self.finish(self.world.admin, self.world.admin.put(path_of(guest, "config"), tags=";".join(guest.tags)))
 
     def pool(self) -> None:
         guest = self.some_guest()
@@ -263,7 +263,8 @@ class Steps:
         twin = copy.deepcopy(guest)
         twin.vmid = self.free_id()
         self.do(guest, "post", "snapshot", snapname="base")
-        self.do(guest, "post", "clone", newid=twin.vmid, snapname="base", full=1, pool=guest.pool)
+        admin = self.world.admin  # rules of others may trust the tags
+        self.finish(admin, admin.post(path_of(guest, "clone"), newid=twin.vmid, snapname="base", full=1, pool=guest.pool))
         self.do(guest, "delete", "snapshot/base")
         self.model.guests[twin.vmid] = twin
         if twin.is_dynamic:

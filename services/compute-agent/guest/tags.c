@@ -5,6 +5,10 @@
 #include <string.h>
 
 #include "core/ct/helper_spec.h"
+#include "core/guest/claims.h"
+#include "guest/firewall.h"
+#include "pure/firewall_file.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 #include "tree/cache_text.h"
 
@@ -41,23 +45,54 @@ static void add_guest_tags(const char *path, const struct atl_file *file, void *
         atl_buf_printf(&search->tags, "%s;", tags);
 }
 
+/* Only the rules of a guest can be the caller's own. */
+static void add_trusted_tags(const char *path, const struct atl_file *file, void *user)
+{
+    struct tag_search *search = user;
+    const enum atl_fw_scope scope = atl_fw_scope_of(path);
+    if (scope == ATL_FW_SCOPES || strstr(file->bytes, "+tag/") == NULL)
+        return;
+    const char *name = strrchr(path, '/') + 1;
+    const char *guest = atl_arena_format(search->arena, "/vms/%.*s", (int)strcspn(name, "."), name);
+    if (scope != ATL_FW_GUEST ||
+        !atl_subject_may(&search->subject, guest, atl_priv_from_text("VM.Config.Network"), 0))
+        compute_tags_of_rules(file->bytes, &search->tags);
+}
+
+static const char *take_tags(struct tag_search *search)
+{
+    const char *tags = atl_arena_strdup(search->arena, search->tags.length > 0 ? search->tags.data : "");
+    atl_buf_done(&search->tags);
+    return tags;
+}
+
 bool compute_tags_describe(const struct compute_agent *compute, struct atl_request *request,
                            struct compute_difference *difference)
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct tag_search search = {.arena = arena};
     difference->tag_policy = read_policy(atl_tree_cache_get(compute->tree_cache, "datacenter.cfg"), arena);
-    if (difference->tag_policy.access != ATL_TAGS_EXISTING || compute_may_modify_host(compute, request) ||
+    if (compute_may_modify_host(compute, request) ||
         atl_authorizer_subject(compute->authorizer, atl_request_principal(request), &search.subject, NULL) !=
             ATL_OK)
+        return true;
+    if (!atl_tree_cache_ready(compute->all_guests)) {
+        difference->tag_policy.access = ATL_TAGS_NONE;
+        return false;
+    }
+
+    if (compute_stored_format(compute) >= ATL_STORED_FORMAT_SEPARATION) {
+        atl_tree_cache_each(compute->tree_cache, "firewall/", add_trusted_tags, &search);
+        atl_tree_cache_each(compute->tree_cache, "sdn/firewall/", add_trusted_tags, &search);
+        atl_tree_cache_each(compute->all_guests, "nodes/", add_trusted_tags, &search);
+        difference->trusted_tags = take_tags(&search);
+    }
+    if (difference->tag_policy.access != ATL_TAGS_EXISTING)
         return true;
     /* Only the agent's main cache is sure to have the changes that the caller has seen. */
     atl_tree_cache_each(compute->tree_cache, "nodes/", add_guest_tags, &search);
     search.skipped = atl_arena_format(arena, "nodes/%s/", compute->options.node);
-    const bool is_complete = atl_tree_cache_ready(compute->all_guests);
-    if (is_complete)
-        atl_tree_cache_each(compute->all_guests, "nodes/", add_guest_tags, &search);
-    difference->existing_tags = atl_arena_strdup(arena, search.tags.length > 0 ? search.tags.data : "");
-    atl_buf_done(&search.tags);
-    return is_complete;
+    atl_tree_cache_each(compute->all_guests, "nodes/", add_guest_tags, &search);
+    difference->existing_tags = take_tags(&search);
+    return true;
 }

@@ -1,12 +1,12 @@
-/* The options registered-tags and user-tag-access, as the agent needs them for its checks. */
+/* The options and the firewall rules that limit tags, as the agent needs them for its checks. */
 #ifndef COMPUTE_GUEST_TAGS_H
 #define COMPUTE_GUEST_TAGS_H
 
 #include "compute.h"
 
 /*
- * Fills tag_policy and existing_tags of the difference, in the request's arena. Returns false while the tags
- * of other nodes are needed, but not known yet.
+ * Fills tag_policy, existing_tags and trusted_tags of the difference, in the request's arena. Returns false,
+ * and allows no tag, while the files of other nodes are needed, but not known yet.
  */
 bool compute_tags_describe(const struct compute_agent *compute, struct atl_request *request,
                            struct compute_difference *difference);

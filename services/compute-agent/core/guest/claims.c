@@ -137,3 +137,12 @@ void compute_claims_match_guest(const struct compute_claims *claims, const char 
         is_held[i] =
             claims->items[i].kind == COMPUTE_CLAIM_MAC && has_mac_on_bridge(plain, &claims->items[i]);
 }
+
+/* A disabled rule counts too, because its author may enable it without another look at the tags. */
+void compute_tags_of_rules(const char *text, struct atl_buf *tags)
+{
+    for (const char *at = text; (at = strstr(at, "+tag/")) != NULL;) {
+        at += strlen("+tag/");
+        atl_buf_printf(tags, "%.*s;", (int)strcspn(at, " \t\r\n#,\"'"), at);
+    }
+}

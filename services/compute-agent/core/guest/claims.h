@@ -36,4 +36,7 @@ uint32_t compute_claims_match(const struct compute_claims *claims, const char *p
  * guest. */
 void compute_claims_match_guest(const struct compute_claims *claims, const char *plain, bool *is_held);
 
+/* Appends "TAG;" for each +tag/TAG in a file of the firewall. */
+void compute_tags_of_rules(const char *text, struct atl_buf *tags);
+
 #endif

@@ -112,14 +112,20 @@ static void add_tag_needs(struct compute_needs *needs)
     const char *before = text_of(needs, difference->before, "tags");
     char *rest = atl_tags_changed(before, text_of(needs, difference->after, "tags"), needs->arena);
     for (const char *tag; (tag = atl_text_item(&rest, ";")) != NULL;) {
+        const char *verb = atl_tags_have(before, tag) ? "removing" : "setting";
+        if (atl_tags_have(difference->trusted_tags, tag))
+            compute_needs_host(
+                needs, "tags",
+                atl_arena_format(needs->arena,
+                                 "%s the tag '%s', because a firewall rule of another user names it", verb,
+                                 tag));
         if (atl_tag_policy_allows(
                 policy, tag, atl_tags_have(before, tag) || atl_tags_have(difference->existing_tags, tag)))
             continue;
         const char *option = atl_tags_have(policy->registered, tag) ? "registered-tags" : "user-tag-access";
-        compute_needs_host(needs, "tags",
-                           atl_arena_format(needs->arena, "%s the tag '%s'; see the cluster option %s",
-                                            atl_tags_have(before, tag) ? "removing" : "setting", tag,
-                                            option));
+        compute_needs_host(
+            needs, "tags",
+            atl_arena_format(needs->arena, "%s the tag '%s'; see the cluster option %s", verb, tag, option));
     }
 }
 

@@ -30,9 +30,10 @@ struct compute_difference {
     const ProtobufCMessage *after;
     const struct atl_section *raw_before; /* the sections with a container's lxc.* lines; NULL: none */
     const struct atl_section *raw_after;
-    struct compute_vnets vnets; /* compute_check_settings() fills it, and the next two */
+    struct compute_vnets vnets; /* compute_check_settings() fills it, and the next three */
     struct atl_tag_policy tag_policy;
     const char *existing_tags; /* of the guests that the caller may see; only for ATL_TAGS_EXISTING */
+    const char *trusted_tags;  /* named by firewall rules that the caller may not change; may be NULL */
     bool brings_files;         /* a template, a backup or another guest fills the volumes */
     bool owns_volumes;         /* the guest's existing volumes need no privilege, as in a rollback */
 };
