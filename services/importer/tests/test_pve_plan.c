@@ -167,8 +167,7 @@ static void imported_zones_stay_routed_to_each_other(void **state)
 
 static void an_imported_guest_of_a_pool_keeps_its_vlans(void **state)
 {
-    static const char files[] =
-        VM "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n==> user.cfg\npool:shop::100::\n";
+    static const char files[] = VM "==> user.cfg\npool:shop::100::\n";
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     (void)state;
     import_rig_init(&rig, "");

@@ -2,6 +2,7 @@
 #include "apply/routing.h"
 
 #include <errno.h>
+#include <net/if.h>
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
@@ -91,6 +92,28 @@ static enum atl_code check_text(struct sdn_call *call, const char *text, struct 
     return code;
 }
 
+static bool has_link(const char *name)
+{
+    return if_nametoindex(name) != 0;
+}
+
+/* Fails if FRR does not route on a link that exists. */
+static enum atl_code check_running(struct sdn_call *call, const char *text, struct atl_error *err)
+{
+    const struct atl_process_options options = {
+        .argv = (const char *const[]){"vtysh", "-c", "show running-config", NULL},
+        .capture = ANSWER_MAX,
+        .timeout = QUERY_TIMEOUT};
+    ATL_BUF_AT_EXIT struct atl_buf output = {0};
+    struct atl_error cause = {0};
+    if (sdn_frr_find_unrouted_link(text, "", has_link, call->arena) == NULL)
+        return ATL_OK;
+    if (atl_process_run(&options, &output, NULL, &cause) != ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL, "FRR does not answer: %s", cause.text);
+    const char *link = sdn_frr_find_unrouted_link(text, output.data ?: "", has_link, call->arena);
+    return link == NULL ? ATL_OK : atl_fail(err, ATL_E_STATE, NULL, "FRR does not route on %s yet", link);
+}
+
 /* The note tells a later call that the daemons may not have the file yet. */
 static enum atl_code install_text(struct sdn_call *call, const char *old, const char *text, bool is_needed,
                                   struct atl_error *err)
@@ -100,7 +123,9 @@ static enum atl_code install_text(struct sdn_call *call, const char *old, const 
     ATL_TRY(read_text(call, DAEMONS_PATH, &daemons, err));
     const char *enabled = sdn_frr_daemons(daemons, text, call->arena);
     const bool has_new_daemons = strcmp(enabled, daemons) != 0;
-    if (!has_new_daemons && strcmp(old, text) == 0 && access(note, F_OK) != 0 && (!is_needed || is_running()))
+    const bool was_running = is_needed && !has_new_daemons && is_running();
+    if (!has_new_daemons && strcmp(old, text) == 0 && access(note, F_OK) != 0 &&
+        (!is_needed || (was_running && check_running(call, text, NULL) == ATL_OK)))
         return ATL_OK;
     ATL_TRY(check_text(call, text, err));
     ATL_TRY(atl_fs_replace(note, "", 0, NULL, err));
@@ -109,7 +134,8 @@ static enum atl_code install_text(struct sdn_call *call, const char *old, const 
         ATL_TRY(write_text(DAEMONS_PATH, enabled, err));
     ATL_TRY(start_daemons(has_new_daemons, err));
     (void)unlink(note);
-    return ATL_OK;
+    /* Daemons that have just started may still be reading the file. */
+    return was_running ? check_running(call, text, err) : ATL_OK;
 }
 
 enum atl_code sdn_verb_routing(struct sdn_call *call, const ProtobufCMessage *input, struct atl_error *err)

@@ -196,9 +196,30 @@ static void test_nodes_take_free_addresses_and_drop_removed_nodes(void **state)
     assert_string_equal(sdn_keys_find(hold_keys(&first, 0), "wg", "n1")->address, "10.5.0.2");
 }
 
+static bool has_link_except_gone(const char *name)
+{
+    return strcmp(name, "gone") != 0;
+}
+
+static void test_a_line_that_frr_has_dropped_is_noticed(void **state)
+{
+    static const char wanted[] =
+        "interface gone\n ip router openfabric ring\nexit\n"
+        "interface eth1\n ip router openfabric ring\n ipv6 router openfabric ring\nexit\n";
+    static const char dropped[] = "interface eth0\n ip router openfabric ring\nexit\n!\n"
+                                  "interface eth1\n ipv6 router openfabric ring\nexit\n";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)state;
+    assert_string_equal(sdn_frr_find_unrouted_link(wanted, dropped, has_link_except_gone, &arena) ?: "",
+                        "eth1");
+    assert_null(
+        sdn_frr_find_unrouted_link(wanted, strstr(wanted, "interface eth1"), has_link_except_gone, &arena));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_line_that_frr_has_dropped_is_noticed),
         cmocka_unit_test(test_a_gateway_takes_no_network_of_the_node),
         cmocka_unit_test(test_cases_compile_as_recorded),
         cmocka_unit_test(test_rt_import_keeps_the_routes_of_nodes_in_other_systems),

@@ -31,8 +31,13 @@ static uint64_t hash_of(const ProtobufCMessage *message)
 static void update_job(struct sdn_zones *zones, struct sdn_root_job *job,
                        const Atoll__Network__V1__RootRequest *request, bool retries)
 {
-    /* Each apply repeats the request, because the administrator may have changed frr.conf.local. */
-    const uint64_t hash = hash_of(&request->base) + (job->was_needed ? zones->last->snapshot->version : 0);
+    /*
+     * Each apply repeats the request, because the administrator may have changed frr.conf.local. So does a
+     * new link, because FRR has dropped the lines for it.
+     */
+    const uint64_t links = request->routing != NULL ? zones->last->wanted.routing_links : 0;
+    const uint64_t hash =
+        hash_of(&request->base) + (job->was_needed ? zones->last->snapshot->version + links : 0);
     if (job->op != NULL || (hash == job->hash && (job->error.code == ATL_OK || !retries)))
         return;
     const struct sdn_apply_options options = {

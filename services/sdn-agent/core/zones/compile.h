@@ -53,6 +53,7 @@ struct sdn_wanted {
     const char *ends; /* a line "ZONE ADDRESS" for each zone whose tunnels do not use the cluster address */
     const char
         *tunnel_rules; /* the commands that create the tables atoll_tunnels; NULL: the node has no tunnel */
+    uint64_t routing_links; /* a hash that changes when a link that FRR routes on comes or goes */
     bool forwards_ipv4;
     bool forwards_ipv6;
 };

@@ -3,11 +3,19 @@
 
 #include "atoll/sdn/v1/root.msg.h"
 #include "core/zones/compiler.h"
+#include "pure/fnv.h"
 
 static void add_if_given(struct sdn_compiler *compiler, const char *link, const char *address)
 {
     if (address != NULL)
         sdn_compiler_add_address(compiler, link, atl_cidr_of(address));
+}
+
+static void note_routing_link(struct sdn_compiler *compiler, const char *name)
+{
+    const struct sdn_device *link = sdn_network_device(compiler->facts->kernel, name);
+    const int index = link != NULL ? link->index : 0;
+    compiler->wanted.routing_links = atl_fnv64(compiler->wanted.routing_links, &index, sizeof index);
 }
 
 static void compile_member(struct sdn_compiler *compiler, const char *fabric,
@@ -17,11 +25,13 @@ static void compile_member(struct sdn_compiler *compiler, const char *fabric,
     compiler->purpose = (struct sdn_purpose){.fabric = fabric};
     (void)sdn_compiler_add(compiler,
                            (struct sdn_device){.name = dummy, .kind = SDN_KIND_DUMMY, .owner = SDN_OWN});
+    note_routing_link(compiler, dummy);
     add_if_given(compiler, dummy, member->ip);
     add_if_given(compiler, dummy, member->ip6);
     for (size_t i = 0; i < member->n_interfaces; i++) {
         const Atoll__Sdn__V1__FabricInterface *interface = member->interfaces[i];
         const struct sdn_device *link = sdn_network_device(compiler->facts->kernel, interface->name);
+        note_routing_link(compiler, interface->name);
         if (link == NULL) {
             sdn_compiler_report(compiler, true, "the node has no interface %s", interface->name);
             continue;
@@ -115,6 +125,9 @@ void sdn_compile_routing(struct sdn_compiler *compiler)
         is_needed = is_needed || runs_on(controller, node);
         if (runs_on(controller, node) && controller->settings->has_asn)
             add_sessions(compiler, controller);
+        for (const char *const *name = sdn_list_split(controller->settings->isis_ifaces, compiler->arena);
+             *name != NULL; name++)
+            note_routing_link(compiler, *name);
     }
     for (size_t i = 0; i < config->files[SDN_FABRICS].count; i++) {
         const Atoll__Sdn__V1__Fabric *own =

@@ -5,6 +5,7 @@
 
 #include "core/zones/check.h"
 #include "core/zones/frr_writer.h"
+#include "pure/acl.h"
 
 enum { LINE_BYTES = 512 };
 
@@ -152,6 +153,36 @@ bool sdn_frr_may_replace(const char *text)
             return false;
     }
     return true;
+}
+
+/* Returns "LINK LINE" for each line that turns a protocol on for a link. */
+static struct atl_list list_routed_links(const char *config, struct atl_arena *arena)
+{
+    struct atl_list lines = {0};
+    const char *link = NULL;
+    char *rest = atl_arena_strdup(arena, config);
+    for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *name = atl_text_after(line, "interface ");
+        if (line[0] != ' ')
+            link = name != NULL ? atl_arena_strndup(arena, name, strcspn(name, " ")) : NULL;
+        else if (link != NULL &&
+                 (atl_text_begins(line, " ip router ") || atl_text_begins(line, " ipv6 router ")))
+            atl_list_add(&lines, atl_arena_format(arena, "%s%s", link, line), arena);
+    }
+    return lines;
+}
+
+const char *sdn_frr_find_unrouted_link(const char *wanted, const char *running,
+                                       bool (*exists)(const char *link), struct atl_arena *arena)
+{
+    const struct atl_list needed = list_routed_links(wanted, arena);
+    const struct atl_list present = list_routed_links(running, arena);
+    for (size_t i = 0; i < needed.count; i++) {
+        const char *link = atl_arena_strndup(arena, needed.items[i], strcspn(needed.items[i], " "));
+        if (!atl_list_has(&present, needed.items[i]) && exists(link))
+            return link;
+    }
+    return NULL;
 }
 
 const char *sdn_frr_daemons(const char *daemons, const char *config, struct atl_arena *arena)

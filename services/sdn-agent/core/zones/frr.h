@@ -22,6 +22,13 @@ ATL_MUST_CHECK enum atl_code sdn_frr_text(const Atoll__Sdn__V1__Routing *routing
 /* True if Atoll may replace this content of frr.conf: it is Atoll's, or has no more than Debian's default. */
 bool sdn_frr_may_replace(const char *text);
 
+/*
+ * FRR drops the line `ip router` of a link that is missing when it reads its file. Returns the first link
+ * that exists now, and for which `running` lacks such a line of `wanted`; or returns NULL.
+ */
+const char *sdn_frr_find_unrouted_link(const char *wanted, const char *running,
+                                       bool (*exists)(const char *link), struct atl_arena *arena);
+
 /* Returns FRR's file `daemons`, with those enabled that the configuration uses. It disables none. */
 const char *sdn_frr_daemons(const char *daemons, const char *config, struct atl_arena *arena);
 
