@@ -301,7 +301,7 @@ class Steps:
         heir.vmid, heir.node = self.free_id(), guest.node % len(NODES) + 1
         with self.backup_of(guest) as archive:
             run_task(self.world.admin, heir.node, "lxc", vmid=heir.vmid, ostemplate=archive, restore=1, rootfs="pool:0",
-                     pool=heir.pool)
+                     pool=heir.pool, unique=0)
         self.remove(guest)
         self.model.guests[heir.vmid] = heir
         self.do(heir, "post", "status/start")
