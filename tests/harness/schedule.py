@@ -206,7 +206,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
                                   COMPUTE + "core/ct/backup.", STORAGE + "backup/", STORAGE + "core/prune.",
                                   "services/backup-agent/"),
     "component.guest_identity": ("common/pure/guest_identity.", "common/pure/retention.", COMPUTE + "backup/",
-                                 CONFIG + "core/tree/guest_identities.", CONFIG + "view/first_identities.",
+                                 CONFIG + "core/tree/guest_identities.",
                                  STORAGE + "backup/"),
     "component.proof_clean_up": ("services/node-agent/proof/leftovers.c",),
     "component.previews": ("common/pure/preview.", "common/task/", COMPUTE + "guest/", COMPUTE + "core/guest/reverts.",
