@@ -460,7 +460,7 @@ struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_p
             continue;
         if (atl_bin_state_of(record) == ATL_BIN_REMOVING)
             return &bin->items[i];
-        const uint64_t sum = *sum_of_pool(&sums, record, &arena);
+        const uint64_t sum = record->gives_way ? UINT64_MAX : *sum_of_pool(&sums, record, &arena);
         if (chosen == NULL || sum > most || (sum == most && record->time < chosen->record->time)) {
             chosen = &bin->items[i];
             most = sum;

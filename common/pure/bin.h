@@ -173,8 +173,9 @@ Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl
                                       const char *id, struct atl_arena *arena);
 
 /*
- * Returns the entry that goes first when the place needs space, or NULL: one whose removal has begun, or
- * else the oldest of the pool that holds most. With the storage NULL, the number of entries counts.
+ * Returns the entry that goes first when the place needs space, or NULL: one whose removal has begun, the
+ * oldest that gives way, or else the oldest of the pool that holds most. With the storage NULL, the number of
+ * entries counts.
  */
 struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_place place);
 bool atl_bin_has_expired(const struct atl_bin *bin, const Atoll__Bin__V1__Record *record, int64_t now);

@@ -94,6 +94,7 @@ static struct atl_guest_owner describe_member(const struct atl_guest_owners *own
                                  cluster ?: member->fleet),
         .user = record->user,
         .is_essential = record->phase <= LAST_LIVING_PHASE && (is_control || record->is_personal),
+        .is_replaceable = cluster == NULL && fleet != NULL && !atl_text_is(fleet->type, "desktop"),
         .ends_with_stop =
             record->has_data && !record->is_personal && fleet != NULL && atl_text_is(fleet->mode, "fresh")};
 }

@@ -123,11 +123,26 @@ class Updates(unittest.TestCase):
         self.rest.put(WEB, ha=0)
         wait_for("no resource", LIMIT_S, lambda: has_resources([]), 1)
 
+    def test_a_member_that_has_run_goes_to_the_bin(self) -> None:
+        rest = self.rest
+        rest.put("/cluster/options", delete="bin")
+        self.addCleanup(rest.put, "/cluster/options", bin=0)
+        rest.wait(self.create({"count": 2}), LIMIT_S)
+        self.assertNotIn("keep-backups", rest.get(WEB))
+        before = {row["vmid"] for row in self.members("ready")}
+        self.perform("scale", count=1)
+        gone, = before - {row["vmid"] for row in self.members("ready")}
+        entry, = (row for row in rest.get("/cluster/bin") if row["vmid"] == gone)
+        record = self.env.run("sh", "-c", f"atoll store show bin/{entry['entry']} --run-dir {self.env.node.run_dir} | "
+                              "protoc --decode_raw").stdout
+        self.assertIn("\n20: 1\n", record)  # gives_way
+        rest.wait(rest.post(f"/cluster/bin/{entry['entry']}/restore"), LIMIT_S)
+        rest.wait(rest.delete(self.env.path("lxc", gone), **{"for-good": 1}), LIMIT_S)
+
     def test_only_the_backups_of_deleted_members_expire(self) -> None:
         rest, content = self.rest, self.env.path("storage/saved/content")
         rest.post("/storage", storage="saved", type="dir", path=f"{self.env.node.state_dir}/saved", content="backup")
-        rest.wait(self.create({"count": 4}), LIMIT_S)
-        self.assertEqual(rest.get(WEB)["keep-backups"], "30d")
+        rest.wait(self.create({"count": 4, "keep-backups": "30d"}), LIMIT_S)
         living, kept, protected, expired = (row["vmid"] for row in self.members("ready"))
         for vmid in (living, kept, protected, expired):
             rest.wait(rest.post(self.env.path("vzdump"), vmid=vmid, storage="saved", mode="stop",

@@ -3,6 +3,8 @@
 
 #include "atoll/bin/v1/record.msg.h"
 #include "atoll/storage/v1/kept.msg.h"
+#include "atoll/store/v1/store.atl.h"
+#include "atoll/store/v1/store.msg.h"
 #include "core/bin/belongings.h"
 #include "core/bin/former.h"
 #include "core/bin/text.h"
@@ -15,7 +17,9 @@
 #include "pure/array.h"
 #include "pure/cluster_options.h"
 #include "pure/guest_identity.h"
+#include "pure/guest_owner.h"
 #include "pure/lines.h"
+#include "pure/seats.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 #include "task/undone.h"
@@ -271,6 +275,33 @@ static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record
     pb_bin_record_add_volume(record, guest->arena, NULL, volume);
 }
 
+/* Marks the record if the guest is a member of a plain fleet. */
+static enum atl_code note_fleet(struct compute_guest_task *guest, Atoll__Bin__V1__Record *record,
+                                struct atl_error *err)
+{
+    struct atl_guest_owners owners = {.arena = guest->arena};
+    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    const char *fleets = NULL;
+    ATL_TRY(compute_bin_read_text(guest, "fleets.cfg", &fleets, err));
+    atl_guest_owners_add(&owners, "fleets.cfg", fleets, strlen(fleets));
+    pb_store_list_request_add_prefix(&list, guest->arena, NULL, ATL_SEAT_RECORDS);
+    for (bool has_more = owners.fleets.count > 0; has_more;) {
+        const ProtobufCMessage *answer = NULL;
+        ATL_TRY(atl_task_call(guest->task, &atl_rpc_store_v1_Store_List, &list.base, 0, guest->arena, &answer,
+                              err));
+        const Atoll__Store__V1__ListReply *page = (const void *)answer;
+        for (size_t i = 0; i < page->n_file; i++) {
+            atl_guest_owners_add(&owners, page->file[i]->path, page->file[i]->content.data,
+                                 page->file[i]->content.len);
+            list.after = page->file[i]->path;
+        }
+        has_more = page->more && page->n_file > 0;
+    }
+    record->has_gives_way = record->gives_way =
+        atl_guest_owners_find(&owners, guest->vmid, guest->file.bytes, guest->file.size).is_replaceable;
+    return ATL_OK;
+}
+
 /* A guest that stays keeps its jobs and its place in high availability. */
 static enum atl_code note_belongings(struct compute_guest_task *guest, Atoll__Bin__V1__Record *record,
                                      struct atl_error *err)
@@ -282,7 +313,7 @@ static enum atl_code note_belongings(struct compute_guest_task *guest, Atoll__Bi
         ATL_TRY(compute_bin_read_text(guest, *path, &text, err));
         compute_bin_note_sections(record, *path, text, guest->arena);
     }
-    return ATL_OK;
+    return record->transit->is_dropped ? ATL_OK : note_fleet(guest, record, err);
 }
 
 static Atoll__Bin__V1__Record *begin_record(struct compute_guest_task *guest,

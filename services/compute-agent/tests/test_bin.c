@@ -91,6 +91,9 @@ static void the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_c
     Atoll__Bin__V1__Record *clone = add_entry(&bin, 102, "large", 20, &arena);
     Atoll__Bin__V1__Record *template = add_entry(&bin, 101, "large", 20, &arena);
     assert_ptr_equal(atl_bin_choose(&bin, here)->record, template);
+    pb_bin_record_set_gives_way(bin.items[0].record, true);
+    assert_int_equal(atl_bin_choose(&bin, here)->record->vmid, 100);
+    pb_bin_record_set_gives_way(bin.items[0].record, false);
     assert_null(atl_bin_choose(&bin, (struct atl_bin_place){"one", "n2"}));
     assert_null(atl_bin_choose(&bin, (struct atl_bin_place){"on", "n1"}));
     assert_false(atl_bin_has_expired(&bin, template, 100));

@@ -347,10 +347,8 @@ static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__F
     return ATL_OK;
 }
 
-static void set_defaults(Atoll__Fleet__V1__Fleet *settings, bool is_new)
+static void set_defaults(Atoll__Fleet__V1__Fleet *settings)
 {
-    if (is_new && settings->policy->keep_backups == NULL && !atl_text_is(settings->mode, "personal"))
-        pb_fleet_policy_set_keep_backups(settings->policy, "30d");
     if (fleet_is_pool(settings))
         pb_fleet_fleet_set_mode(settings, settings->mode ?: "fresh");
     else if (!settings->has_count)
@@ -403,7 +401,7 @@ static enum atl_code define_fleet(struct definition *new, struct atl_change *cha
     new->settings = change->after;
     if (is_new || is_update)
         pb_fleet_fleet_set_version(new->settings, is_update ? fleet_begin_update(&old) : 1);
-    set_defaults(new->settings, is_new);
+    set_defaults(new->settings);
     ATL_TRY(set_owner(new, change->before, err));
     const char *from = atl_message_text(change->table, change->input, "from", arena);
     if (from != NULL)

@@ -12,8 +12,9 @@ enum { BOOT_S = 120 };
 bool fleet_keeps_in_bin(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record)
 {
     if (!atl_text_is(settings->type, "desktop"))
-        return atl_text_is(settings->type, "kubernetes");
-    if (record->is_base) /* linked clones in the bin need it */
+        return atl_text_is(settings->type, "kubernetes") ||
+               record->stage >= FLEET_CONFIGURED; /* it may have run */
+    if (record->is_base)                          /* linked clones in the bin need it */
         return !fleet_is_fresh(settings);
     return record->has_data && (record->is_personal || !fleet_is_fresh(settings));
 }

@@ -19,8 +19,8 @@ static void count_nodes(struct fleet_kube *kube)
                 .name = member->record->name,
                 .joined = member->record->since,
                 .is_control = i < kube->control_count,
-                .is_watched = guest->presence == FLEET_PRESENT && !guest->is_locked && !guest->is_resting &&
-                              kube->cluster->upgrade_to == NULL,
+                .is_watched = guest->presence == FLEET_PRESENT && guest->is_running && !guest->is_locked &&
+                              !guest->is_resting && kube->cluster->upgrade_to == NULL,
             };
     }
 }

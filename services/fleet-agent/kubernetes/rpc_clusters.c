@@ -41,8 +41,6 @@ static enum atl_code add_fleet(struct fleet_kube *kube, const char *group,
 
     Atoll__Fleet__V1__Fleet *settings = change.after;
     settings->part_of = name;
-    if (group == NULL)
-        settings->policy->keep_backups = NULL;
     if (settings->image == NULL || settings->blueprint->guest != NULL)
         return atl_fail(err, ATL_E_INVALID, "image", "the nodes need the cloud image of a VM");
     return ATL_OK;

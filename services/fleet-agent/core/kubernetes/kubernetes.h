@@ -14,7 +14,7 @@ struct fleet_kube_node {
     const char *name;
     int64_t joined; /* tells it from an earlier node of that name */
     bool is_control;
-    bool is_watched; /* its host answers, and no operation explains a silence */
+    bool is_watched; /* its VM runs, and no operation explains a silence */
 };
 
 struct fleet_kube_census {
