@@ -222,7 +222,7 @@ enum atl_code crm_start(struct atl_program *program, const char *agents_folder, 
     crm->tree_cache = atl_tree_cache_open(
         crm->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "ha/", ATL_HA_PRIVATE, ATL_HA_STATE,
                                         "nodes/", "datacenter.cfg", "storage.cfg", ATL_REPLICA_RECORDS,
-                                        ATL_TIES_ZONES, ATL_TIES_VNETS, NULL});
+                                        ATL_REPLICA_JOB_STATES, ATL_TIES_ZONES, ATL_TIES_VNETS, NULL});
     crm->authorizer = atl_authorizer_new(crm->bus, crm->tree_cache);
     crm->edits = atl_edits_new(crm->bus, crm->tree_cache);
     crm->cluster = atl_cluster_open(&(const struct atl_cluster_options){

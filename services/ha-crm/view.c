@@ -5,6 +5,7 @@
 #include "atoll/bus/v1/bus.msg.h"
 #include "atoll/ha/v1/ha.atl.h"
 #include "atoll/ha/v1/state.msg.h"
+#include "atoll/replication/v1/replication.atl.h"
 #include "core/disks.h"
 #include "crm.h"
 #include "ha/paths.h"
@@ -186,12 +187,36 @@ static Atoll__Ha__V1__Resource *find_resource(const struct view_op *view_op, con
     return at != NULL ? *at : NULL;
 }
 
+struct replica_check {
+    struct view_op *view_op;
+    int64_t seen;
+};
+
+static void judge_replica(ATL_UNUSED const char *path, const struct atl_file *file, void *user)
+{
+    const struct replica_check *check = user;
+    struct view_op *view_op = check->view_op;
+    const Atoll__Replication__V1__JobState *job =
+        (const void *)atl_unpack(&atl_msg_replication_v1_JobState, file->bytes, file->size, view_op->arena);
+    if (job != NULL)
+        crm_storages_judge_replica(&view_op->storages, job, check->seen, view_op->arena);
+}
+
 static void read_replicas(struct view_op *view_op, uint32_t vmid)
 {
-    const struct atl_file *file =
-        atl_tree_cache_get(view_op->crm->tree_cache, atl_replica_path(vmid, view_op->arena));
-    view_op->storages.replicas =
-        file != NULL ? atl_replica_read(file->bytes, file->size, view_op->arena) : NULL;
+    struct atl_arena *arena = view_op->arena;
+    const struct atl_file *file = atl_tree_cache_get(view_op->crm->tree_cache, atl_replica_path(vmid, arena));
+    view_op->storages.replicas = file != NULL ? atl_replica_read(file->bytes, file->size, arena) : NULL;
+    view_op->storages.stale = (struct atl_list){0};
+    if (view_op->storages.replicas == NULL)
+        return;
+    const Atoll__Ha__V1__LrmReport *report = (const void *)crm_state(
+        view_op->crm, &atl_msg_ha_v1_LrmReport,
+        atl_arena_format(arena, ATL_HA_LRM "%s", view_op->storages.replicas->owner), arena);
+    struct replica_check check = {view_op, report != NULL ? report->time : atl_clock_wall_seconds()};
+    atl_tree_cache_each(view_op->crm->tree_cache,
+                        atl_arena_format(arena, ATL_REPLICA_JOB_STATES "%" PRIu32 "-", vmid), judge_replica,
+                        &check);
 }
 
 /* The guest's own node always counts as suitable, so that a start there reports the cause. */

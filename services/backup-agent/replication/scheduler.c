@@ -144,6 +144,8 @@ static void record_result(struct backup_replication_run *run, bool removes, char
         Atoll__Replication__V1__JobState *state = backup_replication_state(&view, job);
         atl_ns duration_ms = (atl_clock_monotonic() - run->started_at) / ATL_MS;
         backup_replication_record(state, run->started, (double)duration_ms / 1000.0, error);
+        pb_replication_job_state_set_max_age_s(
+            state, backup_replication_max_age_s(job, state->last_sync ?: run->started, atl_zone_offset));
         pb_replication_job_state_set_node(state, run->replication->agent->node);
         pb_replication_job_state_set_removing(state, removes);
         if (error != NULL && state->fail_count == 1)

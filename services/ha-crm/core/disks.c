@@ -72,11 +72,23 @@ void crm_storages_report(struct crm_storages *storages, const char *name, const 
         storage->active_on = atl_arena_format(arena, "%s,%s", storage->active_on, node);
 }
 
-/* A node has a local volume if it has the original or a complete replica. */
+void crm_storages_judge_replica(struct crm_storages *storages, const Atoll__Replication__V1__JobState *job,
+                                int64_t seen, struct atl_arena *arena)
+{
+    const Atoll__Replication__V1__Replica *replica = atl_replica_find(storages->replicas, job->target);
+    if (replica == NULL || job->max_age_s <= 0)
+        return;
+    const int64_t newest = replica->time > job->last_sync ? replica->time : job->last_sync;
+    if (seen > newest && (uint64_t)seen - (uint64_t)newest > (uint64_t)job->max_age_s)
+        atl_list_add(&storages->stale, replica->node, arena);
+}
+
+/* A node has a local volume if it has the original, or a complete replica that is not too old. */
 static bool has_volume(const struct lookup_op *lookup_op, const char *node, const char *volume)
 {
     const Atoll__Replication__V1__Record *replicas = lookup_op->storages->replicas;
-    return strcmp(node, lookup_op->guest->node) == 0 || atl_replica_serves(replicas, node, volume);
+    return strcmp(node, lookup_op->guest->node) == 0 ||
+           (atl_replica_serves(replicas, node, volume) && !atl_list_has(&lookup_op->storages->stale, node));
 }
 
 static struct atl_coded_text describe_cause(const struct lookup_op *lookup_op, const char *list,
@@ -87,6 +99,8 @@ static struct atl_coded_text describe_cause(const struct lookup_op *lookup_op, c
         state = "is on a storage that is inactive on the other nodes";
     else if (list != NULL)
         state = "is on a storage that the other nodes do not have";
+    else if (lookup_op->storages->stale.count > 0 && volume[0] != '/')
+        state = "has a replica that is too old, because its replication job does not succeed";
     else if (volume[0] != '/')
         state = atl_replica_why_unserved(lookup_op->storages->replicas, volume,
                                          crm_list_has(lookup_op->value, "replicate=0"));

@@ -319,6 +319,17 @@ static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **stat
         assert_int_equal(guest.n_disk_node, rows[i].node_count);
         assert_string_equal(guest.disk_node[guest.n_disk_node - 1], rows[i].node_count == 2 ? "n3" : "n2");
     }
+
+    /* The replica is from the time 1000. Its node counts until the guest has run an hour longer. */
+    const Atoll__Replication__V1__JobState job = {
+        .target = replica.node, .last_sync = 1000, .max_age_s = 3600};
+    for (int64_t seen = 4600; seen <= 4601; seen++) {
+        Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
+        guest.node = atl_arena_strdup(&arena, "n2");
+        crm_storages_judge_replica(&storages, &job, seen, &arena);
+        crm_disks_index(&storages, rows[0].config, nodes, ATL_COUNT(nodes), &arena, &guest);
+        assert_int_equal(guest.n_disk_node, seen == 4600 ? 2 : 1);
+    }
 }
 
 static void a_block_with_a_faulty_header_outlives_the_section_before_it(void **state)

@@ -650,23 +650,22 @@ static bool is_listed(const struct storage_volume *volume, char *const *keep, si
     return false;
 }
 
-/* With `expires`, it also removes old kept volumes, and keeps the memory that a failover has left without a
- * user. */
-static enum atl_code drop_volume(const struct storage_replica *replica, bool expires, struct atl_error *err)
+/* With `is_run`, it also keeps the memory that a failover has left without a user. */
+static enum atl_code drop_volume(const struct storage_replica *replica, bool is_run, struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     const char *file = replica->volume->file;
     ATL_TRY(lock_mark(replica, true, &marked, err));
     ATL_TRY(remove_named(replica->storage, next_of(&marked), err));
-    if (marked.mark[0] != '\0' || (expires && storage_kept_has_expired(file, replica->volume->vmid))) {
+    if (marked.mark[0] != '\0') {
         ATL_TRY(remove_named(replica->storage, file, err));
         return write_mark(&marked, "", err);
     }
     const char *memory = atl_arena_format(&marked.arena, "vm-%" PRIu32 "-state-", replica->volume->vmid);
-    return expires && atl_text_begins(file, memory) ? keep_aside(replica->storage, file, err) : ATL_OK;
+    return is_run && atl_text_begins(file, memory) ? keep_aside(replica->storage, file, err) : ATL_OK;
 }
 
-/* Only a run names volumes to keep. Otherwise the guest may be here and use a kept volume. */
+/* Only a run names volumes to keep. Otherwise the guest may be here and use its saved memory. */
 static enum atl_code drop_replicas(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
                                    size_t keep_count, struct atl_error *err)
 {

@@ -7,7 +7,7 @@
  *   FILE@replica.at          marks FILE as a replica, and holds its generation
  *
  * After a failover, the old node has a FILE with writes that no replica has. The first run back renames it
- * to vm-ID-kept-TIME-REST, and a run removes that volume after KEPT_DAYS.
+ * to vm-ID-kept-TIME-REST, which stays until somebody deletes it.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -29,7 +29,7 @@
 #define INFIX       "@replica."
 #define IMAGE_AT(n) "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/" #n "\"}"
 
-enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20, KEPT_DAYS = 7 };
+enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20 };
 
 /* The image in descriptor 3, with the one in descriptor 4 as its base. */
 static const char onto_raw[] =
@@ -259,18 +259,6 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
     return code;
 }
 
-bool storage_kept_has_expired(const char *name, uint32_t vmid)
-{
-    char prefix[32];
-    const int length =
-        snprintf(prefix, sizeof prefix, "%s-%" PRIu32 "-kept-", name[0] == 's' ? "subvol" : "vm", vmid);
-    if (strncmp(name, prefix, (size_t)length) != 0)
-        return false;
-    char *end = NULL;
-    const long long kept_at = strtoll(name + length, &end, 10);
-    return end - (name + length) == 10 && *end == '-' && time(NULL) - kept_at > KEPT_DAYS * 24LL * 3600;
-}
-
 static bool is_kept(const char *name, char *const *keep, size_t keep_count)
 {
     for (size_t i = 0; i < keep_count; i++) {
@@ -471,10 +459,9 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
         struct storage_volume volume;
         if (find_dropped(names[i], &any, keep, keep_count, &volume))
             ATL_TRY(drop_volume(folder, &volume, err));
-        /* Only a run names volumes to keep. Otherwise the guest may be here and use the kept volume. */
+        /* Only a run names volumes to keep. Otherwise the guest may be here and use its saved memory. */
         else if (keep_count > 0 && !is_kept(names[i], keep, keep_count))
-            ATL_TRY(storage_kept_has_expired(names[i], vmid) ? remove_file(folder, names[i], err)
-                                                             : keep_memory(folder, names[i], vmid, err));
+            ATL_TRY(keep_memory(folder, names[i], vmid, err));
     }
     if (keep_count == 0 && dir_open_root(storage, &root, NULL) == ATL_OK)
         (void)files_unlinkat(root, storage_volume_folder(storage, &any, &arena),

@@ -53,7 +53,4 @@ struct storage_replica_driver {
 extern const struct storage_replica_driver storage_replica_driver_dir, storage_replica_driver_streams,
     storage_replica_driver_staged;
 
-/* True for vm-ID-kept-TIME-REST or subvol-ID-kept-TIME-REST, if the time has passed for which it is kept. */
-bool storage_kept_has_expired(const char *name, uint32_t vmid);
-
 #endif

@@ -198,6 +198,21 @@ bool backup_replication_next(const struct backup_replication_job *job,
            atl_calendar_next(&calendar, state->last_try, zone, ret_time);
 }
 
+int64_t backup_replication_max_age_s(const struct backup_replication_job *job, int64_t since,
+                                     atl_zone_fn *zone)
+{
+    enum { MISSED_RUNS = 4, LEAST_S = 3600 };
+    struct atl_calendar calendar;
+    int64_t at = since;
+    if (atl_calendar_parse(job->section->settings->schedule ?: BACKUP_REPLICATION_SCHEDULE, &calendar,
+                           NULL) != ATL_OK)
+        return 0;
+    for (int i = 0; i < MISSED_RUNS; i++)
+        if (!atl_calendar_next(&calendar, at, zone, &at))
+            return 0;
+    return at - since > LEAST_S ? at - since : LEAST_S;
+}
+
 void backup_replication_record(Atoll__Replication__V1__JobState *state, int64_t started, double duration_s,
                                char *error)
 {

@@ -56,6 +56,13 @@ bool backup_replication_next(const struct backup_replication_job *job,
                              const Atoll__Replication__V1__JobState *state, int64_t now, atl_zone_fn *zone,
                              int64_t *ret_time);
 
+/*
+ * Returns how far the replica may lag before HA no longer starts the guest from it: four runs of the schedule
+ * from `since` on, and at least an hour. Returns 0, which means no limit, if the schedule has no such runs.
+ */
+int64_t backup_replication_max_age_s(const struct backup_replication_job *job, int64_t since,
+                                     atl_zone_fn *zone);
+
 /* Records a run that has ended. error is borrowed; NULL means success. */
 void backup_replication_record(Atoll__Replication__V1__JobState *state, int64_t started, double duration_s,
                                char *error);

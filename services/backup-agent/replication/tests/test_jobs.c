@@ -87,6 +87,10 @@ static void runs_follow_the_schedule_and_failures_back_off(void **state)
     const struct backup_replication_job *job = &config.jobs[0];
     Atoll__Replication__V1__JobState runs = pb_replication_job_state();
     assert_int_equal(next_after_noon(job, &runs), 5);
+    assert_int_equal(backup_replication_max_age_s(&config.jobs[1], NOON, NULL), 3600);
+    struct backup_replication_config daily = read_config(&arena);
+    pb_replication_settings_set_schedule(daily.jobs[0].section->settings, "12:00");
+    assert_int_equal(backup_replication_max_age_s(&daily.jobs[0], NOON, NULL), 4 * 86400);
     for (size_t i = 0; i < ATL_COUNT(delays); i++) {
         backup_replication_record(&runs, NOON, 1, error);
         assert_int_equal(next_after_noon(job, &runs), delays[i]);
