@@ -100,16 +100,6 @@ const struct atl_directory_node *atl_directory_at(const struct atl_directory *di
     return directory->nodes[index];
 }
 
-const char *atl_directory_find_older(const struct atl_directory *directory, const char *self, uint32_t minor)
-{
-    for (size_t i = 0; directory != NULL && i < directory->count; i++) {
-        const struct atl_directory_node *node = directory->nodes[i];
-        if (!node->associate && node->protocol_minor < minor && strcmp(node->node, self) != 0)
-            return node->node;
-    }
-    return NULL;
-}
-
 uint16_t atl_directory_port(const char *service)
 {
     static const char *const services[] = {"config-store", "compute-agent", "storage-agent", "sdn-agent",

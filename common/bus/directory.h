@@ -17,7 +17,7 @@ enum {
     ATL_DIRECTORY_NODES = 256,   /* further records are ignored */
     ATL_DIRECTORY_KEYS = 16,     /* services of a node */
     ATL_DIRECTORY_RECORD = 4096, /* bytes of a packed record */
-    ATL_PROTOCOL_MINOR = 2,      /* our minor protocol version; 1 knows hardware-version 3, 2 identities */
+    ATL_PROTOCOL_MINOR = 2,      /* our minor protocol version, which each node announces */
 };
 #define ATL_DIRECTORY_PREFIX ".state/directory/"
 
@@ -56,8 +56,6 @@ bool atl_directory_owner(const struct atl_directory *directory, const uint8_t ke
 size_t atl_directory_count(const struct atl_directory *directory);
 /* Nodes are sorted by name. The result is borrowed until the next update. */
 const struct atl_directory_node *atl_directory_at(const struct atl_directory *directory, size_t index);
-/* Returns a node of the cluster, other than `self`, with a protocol below `minor`; or NULL. */
-const char *atl_directory_find_older(const struct atl_directory *directory, const char *self, uint32_t minor);
 
 /*
  * Returns a service's TCP port for calls; the next port is for events (decision 0010). Returns 0 for an
