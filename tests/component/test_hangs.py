@@ -91,6 +91,7 @@ class Hangs(unittest.TestCase):
     def test_a_share_with_running_guests(self) -> None:
         total = wait_for("the size of the share", 10, lambda: self.figures("lxc", SHARED_CT)["maxdisk"])
         with self.hanging("^bindfs "):
+            self.do("qemu", vmid=120, virtio0="local:0.01")  # the share does not count as inactive yet
             wait_for("the inactive share", 40, lambda: "share@inactive" in self.diagnose())
             self.assert_the_rest_goes_on()
             self.assertLess(timed(lambda: self.do("lxc", BOUND_CT, "status/stop")), self.usual_s["lxc"] + SLACK_S)

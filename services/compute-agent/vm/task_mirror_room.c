@@ -28,7 +28,7 @@ enum atl_code compute_vm_claim_mirror_room(struct compute_vm_task *worker, const
 {
     const Atoll__Storage__V1__CheckReply *status = NULL;
     ATL_TRY(compute_guest_check_storage(&worker->guest, storage, NULL, &status, err));
-    if (!status->has_avail_bytes || !stores_zeros(status))
+    if (!status->has_free_bytes || !stores_zeros(status))
         return ATL_OK;
     struct compute_mirror_room *room = worker->mirror_rooms;
     while (room != NULL && strcmp(room->storage, storage) != 0)
@@ -37,7 +37,7 @@ enum atl_code compute_vm_claim_mirror_room(struct compute_vm_task *worker, const
         room = atl_arena_new(&worker->arena, struct compute_mirror_room);
         *room = (struct compute_mirror_room){.next = worker->mirror_rooms,
                                              .storage = atl_arena_strdup(&worker->arena, storage),
-                                             .spare_bytes = status->avail_bytes};
+                                             .spare_bytes = status->free_bytes};
         worker->mirror_rooms = room;
     }
     if (size_bytes >= room->spare_bytes)
@@ -59,11 +59,11 @@ enum atl_code compute_vm_watch_mirror_room(struct compute_vm_task *worker, struc
             continue;
         ATL_TRY(compute_guest_check_storage(&worker->guest, room->storage, NULL, &status, err));
         room->checked_at = atl_clock_monotonic();
-        if (status->has_avail_bytes && status->avail_bytes < floor_max &&
-            status->avail_bytes <= room->spare_bytes / 2)
+        if (status->has_free_bytes && status->free_bytes < floor_max &&
+            status->free_bytes <= room->spare_bytes / 2)
             return atl_fail(err, ATL_E_LIMIT, NULL,
                             "storage '%s' is running out of space: %" PRIu64 " MiB are free", room->storage,
-                            status->avail_bytes >> 20);
+                            status->free_bytes >> 20);
     }
     return ATL_OK;
 }

@@ -9,24 +9,25 @@
 #include "pure/storage_types.h"
 #include "pure/text.h"
 
-static const char *identity_of(struct storage_job *job, const struct storage_definition *storage)
+static const char *identity_of(const struct storage_job *job, const struct storage_definition *storage,
+                               struct atl_arena *arena)
 {
-    char *id = atl_arena_alloc(&job->arena, ATL_DIGEST_SIZE);
+    char *id = atl_arena_alloc(arena, ATL_DIGEST_SIZE);
     storage_identity(storage, job->agent->node, id);
     return id;
 }
 
-const char *storage_alias_place(struct storage_job *job, const struct storage_definition *storage,
-                                const struct storage_volume *volume)
+const char *storage_alias_place(const struct storage_job *job, const struct storage_definition *storage,
+                                const struct storage_volume *volume, struct atl_arena *arena)
 {
-    const char *path = storage_volume_path(storage, volume, &job->arena);
+    const char *path = storage_volume_path(storage, volume, arena);
     struct stat folder;
     if (path == NULL || atl_storage_type_of(storage->type_name)->is_plugin)
-        return atl_arena_format(&job->arena, "%s/%s", identity_of(job, storage), volume->file);
+        return atl_arena_format(arena, "%s/%s", identity_of(job, storage, arena), volume->file);
     if (storage_access_of(storage) == STORAGE_DEVICES ||
-        stat(atl_arena_strndup(&job->arena, path, (size_t)(strrchr(path, '/') - path)), &folder) != 0)
+        stat(atl_arena_strndup(arena, path, (size_t)(strrchr(path, '/') - path)), &folder) != 0)
         return path;
-    return atl_arena_format(&job->arena, "%ju:%ju/%s", (uintmax_t)folder.st_dev, (uintmax_t)folder.st_ino,
+    return atl_arena_format(arena, "%ju:%ju/%s", (uintmax_t)folder.st_dev, (uintmax_t)folder.st_ino,
                             volume->file);
 }
 
@@ -62,7 +63,7 @@ static const char *place_if_known(struct storage_job *job, const struct storage_
                           (storage_is_on_node(storage, job->agent->node) &&
                            storage_driver_require(storage, &driver, NULL) == ATL_OK &&
                            driver->activate(storage, NULL) == ATL_OK);
-    return is_known ? storage_alias_place(job, storage, &job->volume) : NULL;
+    return is_known ? storage_alias_place(job, storage, &job->volume, &job->arena) : NULL;
 }
 
 const struct storage_use *storage_alias_find(struct storage_job *job, const struct storage_uses *candidates)
@@ -70,7 +71,7 @@ const struct storage_use *storage_alias_find(struct storage_job *job, const stru
     const char *place = candidates != NULL ? place_if_known(job, job->storage) : NULL;
     for (size_t i = 0; place != NULL && i < candidates->count; i++) {
         const struct storage_definition *other = candidates->items[i].storage;
-        if (strcmp(identity_of(job, other), identity_of(job, job->storage)) == 0 &&
+        if (strcmp(identity_of(job, other, &job->arena), identity_of(job, job->storage, &job->arena)) == 0 &&
             strcmp(other->dirs[STORAGE_IMAGES], job->storage->dirs[STORAGE_IMAGES]) == 0)
             return &candidates->items[i]; /* two mounts of one share can have different devices */
         const char *other_place = place_if_known(job, other);

@@ -10,8 +10,8 @@
 
 /* Returns a text that is equal for all ids of a volume on this node. It blocks, and the storage must be
  * active. */
-const char *storage_alias_place(struct storage_job *job, const struct storage_definition *storage,
-                                const struct storage_volume *volume);
+const char *storage_alias_place(const struct storage_job *job, const struct storage_definition *storage,
+                                const struct storage_volume *volume, struct atl_arena *arena);
 
 /*
  * In the loop: returns the disks of guests that have the name of the job's volume on another storage, or

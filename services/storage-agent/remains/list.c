@@ -1,15 +1,19 @@
-/* ListIds: searches all storages of this node at once, so that one that hangs neither hides nor delays
- * others. */
+/*
+ * ListIds and ListOfGuest: search all storages of this node at once, so that one that hangs neither hides nor
+ * delays others.
+ */
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
 
 #include "atoll/storage/v1/remains.msg.h"
+#include "atoll/storage/v1/volume.msg.h"
 #include "backup/server.h"
 #include "drivers/mounted.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/pack.h"
 #include "remains/remains.h"
 
 /* A storage gets LANES threads for the requests of users, and one for the sweeps. */
@@ -22,10 +26,15 @@ static const atl_ns sweep_stuck = ATL_MINUTE;
 struct listing {
     struct storage_lister *lister;
     struct storage_job *job; /* its arena holds the listing; its request is NULL after the answer */
+    /* It has one of these two replies. */
     Atoll__Storage__V1__ListIdsReply *reply;
-    size_t capacity; /* of reply->remnant */
+    Atoll__Storage__V1__ListOfGuestReply *guest_reply;
+    storage_describe_fn *describe; /* for guest_reply */
+    size_t *counts;                /* the volumes in guest_reply, for each storage of the configuration */
+    size_t capacity;               /* of the remnants or volumes in the reply */
     uint32_t vmid;
     bool is_hurried;
+    atl_ns stuck_after; /* a storage with an older search counts as unread at once */
     atomic_bool is_answered;
     size_t waiting;
 };
@@ -41,6 +50,7 @@ struct part {
     Atoll__Storage__V1__Remnant *items; /* one for each volume */
     size_t count;
     size_t capacity;
+    Atoll__Storage__V1__ListOfGuestReply described; /* in place of the items, for guest_reply */
     bool is_read;
 };
 
@@ -65,6 +75,15 @@ static bool add_volume(const struct storage_volume *volume, const struct storage
     return true;
 }
 
+static bool describe_volume(const struct storage_volume *volume, const struct storage_info *info, void *user)
+{
+    struct part *part = user;
+    pb_storage_list_of_guest_reply_add_volume(
+        &part->described, &part->arena, &part->capacity,
+        part->listing->describe(part->listing->job, part->storage, volume, info, &part->arena));
+    return true;
+}
+
 static int by_id_kind_and_time(const void *a, const void *b)
 {
     const Atoll__Storage__V1__Remnant *left = a;
@@ -84,10 +103,12 @@ static bool holds_volumes(const struct storage_definition *storage)
 
 static bool list_content(struct part *part, enum storage_content content)
 {
-    const struct storage_driver *driver = storage_driver_find(part->storage->type_name);
+    const struct storage_driver *driver = NULL;
+    storage_list_fn *add = part->listing->guest_reply != NULL ? describe_volume : add_volume;
     struct atl_error error = {0};
-    return driver->activate(part->storage, NULL) == ATL_OK &&
-           driver->list(part->storage, content, part->listing->vmid, add_volume, part, &error) == ATL_OK;
+    return storage_driver_require(part->storage, &driver, NULL) == ATL_OK &&
+           driver->activate(part->storage, NULL) == ATL_OK &&
+           driver->list(part->storage, content, part->listing->vmid, add, part, &error) == ATL_OK;
 }
 
 static void run_part(struct atl_pool_job *pool_job)
@@ -96,9 +117,10 @@ static void run_part(struct atl_pool_job *pool_job)
     if (part->listing->is_answered)
         return;
     part->started_at = atl_clock_monotonic();
-    part->is_read =
-        (!holds_volumes(part->storage) || list_content(part, STORAGE_IMAGES)) &&
-        (!storage_supports_content(part->storage, STORAGE_BACKUP) || list_content(part, STORAGE_BACKUP));
+    const bool lists_backups =
+        part->listing->reply != NULL && storage_supports_content(part->storage, STORAGE_BACKUP);
+    part->is_read = (!holds_volumes(part->storage) || list_content(part, STORAGE_IMAGES)) &&
+                    (!lists_backups || list_content(part, STORAGE_BACKUP));
     storage_mounted_leave();
     if (part->count > 0)
         qsort(part->items, part->count, sizeof *part->items, by_id_kind_and_time);
@@ -109,8 +131,31 @@ static void run_part(struct atl_pool_job *pool_job)
 static void add_unread(struct listing *listing, const struct storage_definition *storage)
 {
     struct atl_arena *arena = &listing->job->arena;
-    pb_storage_list_ids_reply_add_unread_storage(listing->reply, arena, NULL,
-                                                 atl_arena_strdup(arena, storage->id));
+    char *id = atl_arena_strdup(arena, storage->id);
+    if (listing->reply != NULL)
+        pb_storage_list_ids_reply_add_unread_storage(listing->reply, arena, NULL, id);
+    else
+        pb_storage_list_of_guest_reply_add_unread_storage(listing->guest_reply, arena, NULL, id);
+}
+
+/* Copies the volumes behind those of the storages that come earlier in the configuration. */
+static void add_described(struct listing *listing, const struct part *part)
+{
+    struct atl_arena *arena = &listing->job->arena;
+    Atoll__Storage__V1__ListOfGuestReply *reply = listing->guest_reply;
+    const size_t own = (size_t)(part->storage - listing->job->config.storages);
+    size_t at = 0;
+    for (size_t i = 0; i < own; i++)
+        at += listing->counts[i];
+    listing->counts[own] = part->described.n_volume;
+    for (size_t i = 0; i < part->described.n_volume; i++, at++) {
+        Atoll__Storage__V1__VolumeInfo *copy =
+            atl_repack(&part->described.volume[i]->base, &atl_msg_storage_v1_VolumeInfo, arena);
+        pb_storage_list_of_guest_reply_add_volume(reply, arena, &listing->capacity, copy);
+        for (size_t k = reply->n_volume - 1; k > at; k--)
+            reply->volume[k] = reply->volume[k - 1];
+        reply->volume[at] = copy;
+    }
 }
 
 /* Adds one entry for the volumes of each id, and one for its backups. */
@@ -128,8 +173,6 @@ static void add_remnants(struct listing *listing, const struct part *part)
         }
         entry->newest = item->newest;
     }
-    if (!part->is_read)
-        add_unread(listing, part->storage);
 }
 
 static void answer(struct atl_request *request, bool cancelled, void *user)
@@ -142,7 +185,7 @@ static void answer(struct atl_request *request, bool cancelled, void *user)
             add_unread(listing, part->storage);
     listing->is_answered = true;
     listing->job->request = NULL;
-    atl_request_reply(request, &listing->reply->base);
+    atl_request_reply(request, listing->reply != NULL ? &listing->reply->base : &listing->guest_reply->base);
 }
 
 static void release_listing(struct listing *listing)
@@ -159,8 +202,11 @@ static void on_part_done(struct atl_pool_job *pool_job)
     struct part *part = (struct part *)pool_job;
     struct listing *listing = part->listing;
     LIST_REMOVE(part, link);
-    if (!listing->is_answered)
-        add_remnants(listing, part);
+    if (!listing->is_answered) {
+        (listing->reply != NULL ? add_remnants : add_described)(listing, part);
+        if (!part->is_read)
+            add_unread(listing, part->storage);
+    }
     atl_arena_done(&part->arena);
     release_listing(listing);
 }
@@ -168,7 +214,7 @@ static void on_part_done(struct atl_pool_job *pool_job)
 /* While an earlier search of the storage hangs, another one would only wait. */
 static bool is_stuck(const struct listing *listing, const struct storage_definition *storage)
 {
-    const atl_ns limit = atl_clock_monotonic() - (listing->is_hurried ? hurried_stuck : sweep_stuck);
+    const atl_ns limit = atl_clock_monotonic() - listing->stuck_after;
     for (const struct part *part = LIST_FIRST(&listing->lister->parts); part != NULL;
          part = LIST_NEXT(part, link)) {
         const atl_ns started_at = part->started_at;
@@ -221,6 +267,7 @@ void storage_rpc_list_ids(struct storage_agent *agent, struct atl_request *reque
     listing->reply = pb_storage_list_ids_reply_new(&job->arena);
     listing->vmid = in->vmid;
     listing->is_hurried = remaining <= hurried_max;
+    listing->stuck_after = listing->is_hurried ? hurried_stuck : sweep_stuck;
     listing->waiting = 1; /* held until all parts have started */
     listing->lister->turn++;
     storage_read_secrets(job->agent, &job->config, &job->arena);
@@ -235,6 +282,32 @@ void storage_rpc_list_ids(struct storage_agent *agent, struct atl_request *reque
             start_part(listing, storage);
     }
     atl_request_hold(request, remaining - remaining / 4, answer, listing);
+    release_listing(listing);
+}
+
+void storage_list_of_guest(struct storage_job *job, storage_describe_fn *describe)
+{
+    const Atoll__Storage__V1__ListOfGuestRequest *in = (const void *)job->input;
+    const atl_ns most = atl_request_remaining(job->request) / 4 * 3;
+    const atl_ns patience = most < hurried_max ? most : hurried_max;
+    struct listing *listing = atl_arena_new(&job->arena, struct listing);
+    listing->lister = job->agent->lister;
+    listing->job = job;
+    listing->guest_reply = pb_storage_list_of_guest_reply_new(&job->arena);
+    listing->describe = describe;
+    listing->counts = atl_arena_array(&job->arena, size_t, job->config.count + 1);
+    listing->vmid = in->vmid;
+    listing->is_hurried = true;
+    listing->stuck_after = patience;
+    listing->waiting = 1; /* held until all parts have started */
+    listing->lister->turn++;
+    for (size_t i = 0; i < job->config.count; i++) {
+        const struct storage_definition *storage = &job->config.storages[i];
+        if (holds_volumes(storage) && !storage->disabled && storage_is_on_node(storage, job->agent->node) &&
+            (in->storage == NULL || strcmp(in->storage, storage->id) == 0))
+            start_part(listing, storage);
+    }
+    atl_request_hold(job->request, patience, answer, listing);
     release_listing(listing);
 }
 

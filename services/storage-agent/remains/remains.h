@@ -4,6 +4,7 @@
 #define STORAGE_REMAINS_REMAINS_H
 
 #include "atoll/storage/v1/remains.pb-c.h"
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/remains.h"
 #include "storage.h"
 
@@ -14,6 +15,15 @@ struct storage_lister *storage_lister_new(struct atl_loop *loop);
 void storage_lister_free(struct storage_lister **lister);
 void storage_rpc_list_ids(struct storage_agent *agent, struct atl_request *request,
                           const Atoll__Storage__V1__FindRemainsRequest *in);
+
+/* Runs in several threads at once, so it may only read the job. */
+typedef Atoll__Storage__V1__VolumeInfo *storage_describe_fn(const struct storage_job *job,
+                                                            const struct storage_definition *storage,
+                                                            const struct storage_volume *volume,
+                                                            const struct storage_info *info,
+                                                            struct atl_arena *arena);
+/* Takes the job of a ListOfGuest, and answers it. A storage that needs more than 10 s counts as unread. */
+void storage_list_of_guest(struct storage_job *job, storage_describe_fn *describe);
 
 /* --- search.c --- */
 

@@ -13,6 +13,7 @@
 #include "import/import.h"
 #include "pure/storage_types.h"
 #include "pure/volid.h"
+#include "remains/remains.h"
 #include "transfer/copy_job.h"
 #include "volumes/bin.h"
 #include "volumes/rpc_replica.h"
@@ -306,55 +307,17 @@ static void rpc_resize(struct storage_agent *agent, struct atl_request *request,
 
 /* --- ListOfGuest --- */
 
-struct guest_list {
-    struct storage_job *job;
-    struct atl_arena *arena;
-    const struct storage_definition *storage;
-    bool container;
-    Atoll__Storage__V1__VolumeInfo **volumes;
-    size_t count;
-    size_t capacity;
-};
-
-static bool add_volume(const struct storage_volume *volume, const struct storage_info *info, void *user)
+static Atoll__Storage__V1__VolumeInfo *describe_listed(const struct storage_job *job,
+                                                       const struct storage_definition *storage,
+                                                       const struct storage_volume *volume,
+                                                       const struct storage_info *info,
+                                                       struct atl_arena *arena)
 {
-    struct guest_list *list = user;
-    list->volumes = atl_arena_grow(list->arena, list->volumes, list->count, &list->capacity, sizeof(void *));
+    const bool *is_container = job->extra;
     Atoll__Storage__V1__VolumeInfo *out =
-        storage_volume_info_new(list->arena, list->storage, volume, info, list->container);
-    pb_storage_volume_info_set_place(out, storage_alias_place(list->job, list->storage, volume));
-    list->volumes[list->count++] = out;
-    return true;
-}
-
-static bool list_storage(struct storage_job *job, struct guest_list *list, uint32_t vmid)
-{
-    const struct storage_driver *driver = NULL;
-    return storage_driver_require(list->storage, &driver, NULL) == ATL_OK &&
-           driver->activate(list->storage, NULL) == ATL_OK &&
-           driver->list(list->storage, STORAGE_IMAGES, vmid, add_volume, list, &job->err) == ATL_OK;
-}
-
-static void list_of_guest(struct storage_job *job)
-{
-    const Atoll__Storage__V1__ListOfGuestRequest *params = (const void *)job->input;
-    struct guest_list *list = job->extra;
-    Atoll__Storage__V1__ListOfGuestReply *reply = pb_storage_list_of_guest_reply_new(&job->arena);
-    reply->unread_storage = atl_arena_array(&job->arena, char *, job->config.count + 1);
-    for (size_t i = 0; i < job->config.count; i++) {
-        const struct storage_definition *storage = &job->config.storages[i];
-        bool holds = storage_supports_content(storage, STORAGE_IMAGES) ||
-                     storage_supports_content(storage, STORAGE_ROOTDIR);
-        if (!holds || storage->disabled || !storage_is_on_node(storage, job->agent->node) ||
-            (params->storage != NULL && strcmp(params->storage, storage->id) != 0))
-            continue;
-        list->storage = storage;
-        if (!list_storage(job, list, params->vmid))
-            reply->unread_storage[reply->n_unread_storage++] = atl_arena_strdup(&job->arena, storage->id);
-    }
-    reply->volume = list->volumes;
-    reply->n_volume = list->count;
-    job->output = &reply->base;
+        storage_volume_info_new(arena, storage, volume, info, *is_container);
+    pb_storage_volume_info_set_place(out, storage_alias_place(job, storage, volume, arena));
+    return out;
 }
 
 static void rpc_list_of_guest(struct storage_agent *agent, struct atl_request *request,
@@ -365,12 +328,9 @@ static void rpc_list_of_guest(struct storage_agent *agent, struct atl_request *r
         return;
     size_t count = 0;
     const uint32_t *containers = storage_container_ids(job->agent, &job->arena, &count);
-    struct guest_list *list = atl_arena_new(&job->arena, struct guest_list);
-    list->job = job;
-    list->arena = &job->arena;
-    list->container = storage_id_in(containers, count, params->vmid);
-    job->extra = list;
-    storage_job_submit(job, list_of_guest);
+    bool *is_container = job->extra = atl_arena_new(&job->arena, bool);
+    *is_container = storage_id_in(containers, count, params->vmid);
+    storage_list_of_guest(job, describe_listed);
 }
 
 /* --- Check --- */
@@ -390,6 +350,8 @@ static void check_storage(struct storage_job *job)
         reply->has_avail_bytes = reply->has_total_bytes = code == ATL_OK;
         reply->avail_bytes += usage.avail_bytes;
         reply->total_bytes = usage.total_bytes;
+        reply->has_free_bytes = code == ATL_OK;
+        reply->free_bytes = usage.avail_bytes;
         pb_storage_check_reply_set_thin(reply, storage_plan_is_thin(job->storage, usage.is_zeroed));
         pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
         pb_storage_check_reply_set_takes_snapshots(reply, job->driver->adopt_snapshot != NULL);
