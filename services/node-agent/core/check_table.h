@@ -117,6 +117,14 @@ static const struct node_check node_guest_paused = {
     .remedy = "Free space or repair the storage, and run 'atoll vm resume {1}'.",
 };
 
+static const struct node_check node_guest_silent = {
+    .code = "guest-silent",
+    .kind = "guest",
+    .must_last = true,
+    .text = "The QEMU process of VM {1} ({2}) of node {node} does not answer.",
+    .remedy = "Check the storages of its disks. If they work, stop the VM and start it again.",
+};
+
 static const struct node_check node_hosts_old_address = {
     .code = "hosts-old-address",
     .kind = "hostname",
@@ -307,6 +315,22 @@ static const struct node_check node_service_down = {
     .must_last = true,
     .text = "Service {1} of node {node} does not run.",
     .remedy = "Look for the cause in the journal, and start the service.",
+};
+
+static const struct node_check node_service_silent = {
+    .code = "service-silent",
+    .kind = "silence",
+    .must_last = true,
+    .text = "Service {1} of node {node} runs, but does not answer.",
+    .remedy = "Look for the cause in the journal, and restart the service.",
+};
+
+static const struct node_check node_monitor_silent = {
+    .code = "monitor-silent",
+    .kind = "silence",
+    .must_last = true,
+    .text = "The monitor process of container {1} of node {node} is stopped.",
+    .remedy = "Stop the container, and start it again.",
 };
 
 static const struct node_check node_site_away = {

@@ -7,30 +7,6 @@
 #include "core/warnings.h"
 #include "program/host.h"
 
-static const struct node_check node_guest_silent = {
-    .code = "guest-silent",
-    .kind = "guest",
-    .must_last = true,
-    .text = "The QEMU process of VM {1} ({2}) of node {node} does not answer.",
-    .remedy = "Check the storages of its disks. If they work, stop the VM and start it again.",
-};
-
-static const struct node_check node_service_silent = {
-    .code = "service-silent",
-    .kind = "silence",
-    .must_last = true,
-    .text = "Service {1} of node {node} runs, but does not answer.",
-    .remedy = "Look for the cause in the journal, and restart the service.",
-};
-
-static const struct node_check node_monitor_silent = {
-    .code = "monitor-silent",
-    .kind = "silence",
-    .must_last = true,
-    .text = "The monitor process of container {1} of node {node} is stopped.",
-    .remedy = "Stop the container, and start it again.",
-};
-
 struct node_checks {
     struct node_findings own;
     struct node_findings cluster;
