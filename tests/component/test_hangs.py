@@ -2,6 +2,8 @@
 """A share, libvirtd, lxcfs, a container's monitor and a backup server hang in turn, and the rest of the node goes on."""
 import contextlib
 import json
+import re
+import socket
 import time
 import unittest
 from collections.abc import Callable, Iterator
@@ -9,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.identity import peer_address
 from support.node import NodeEnv
 from support.wait import wait_for, wait_for_api
 
@@ -136,12 +139,16 @@ class Hangs(unittest.TestCase):
         env = self.env
         self.do("backup-stores", store="vault", storage="vault", path=Path(env.node.state_dir, "vault"))
         self.addCleanup(env.rest.delete, "/storage/vault", force=1)
-        env.rest.get(env.path("storage/vault/content"))  # starts the server's processes
-        with self.hanging("atoll-backup-store serve"):
+        working = env.atoll("store", "show", "storage.cfg").stdout
+        with socket.create_server((peer_address(env), 0), backlog=128) as silent:
+            address, port = silent.getsockname()
+            changed = re.sub(r"\tserver .*\n", f"\tserver {address}\n\tport {port}\n", re.sub(r"\tport .*\n", "", working))
+            env.atoll("store", "put", "storage.cfg", "-", text_in=changed)
             self.assert_the_rest_goes_on()
             wait_for("the inactive storage", 60, lambda: "vault@inactive" in self.diagnose())
-            env.atoll("backup", "list", check=False)
-            self.assertLess(timed(lambda: self.assertIn("vault", env.atoll("backup", "list", check=False).stderr)), LIST_S)
+            env.atoll("backup", "list")
+            self.assertLess(timed(lambda: self.assertRegex(env.atoll("backup", "list").stdout, '"unknown"')), LIST_S)
+        env.atoll("store", "put", "storage.cfg", "-", text_in=working)
         wait_for_api("the backups", 60, lambda: env.rest.get(env.path("storage/vault/content")) == [])
 
     def test_an_agent(self) -> None:
