@@ -25,31 +25,25 @@ function bulkActionOf(verb: Power, guests: Guest[]): Pick<BulkAction, 'verb' | '
     return verb === 'suspend' && guests.every(({ type }) => type === 'qemu') ? { verb } : undefined;
 }
 
-async function isWanted(verb: Power, guests: Guest[]): Promise<boolean> {
-    if (verb === 'start' || verb === 'resume') return true;
+/** Resolves to the guests that the user has agreed to. */
+async function askFor(verb: Power, guests: Guest[]): Promise<Guest[]> {
+    if (verb === 'start' || verb === 'resume') return guests;
+    const title = (named: Guest[]) => t('question', { label: t(verb), guests: nameGuests(named) });
+    const words = { verb: t(verb), text: t(`${verb}Loss`) };
     // An owner may delete a guest that is off.
-    const calls = (verb === 'stop' || verb === 'shutdown' ? guests.filter(({ owner }) => owner) : []).map(
-        (guest) => (params: Params) => requestGuest(guest, 'POST', `/status/${verb}`, params),
-    );
-    const name = guests.length === 1 ? guests[0].name : String(guests.length);
-    const fields = <GuestNames guests={guests} />;
-    return confirm({
-        title: t('question', { label: t(verb), guests: nameGuests(guests) }),
-        verb: t(verb),
-        text: t(`${verb}Loss`),
-        fields,
-        ...(calls.length > 0 &&
-            (await import('../ui/preview')).previewed({
-                calls,
-                name,
-                fields,
-                hasOthers: calls.length < guests.length,
-            })),
-    });
+    const checked = verb === 'stop' || verb === 'shutdown' ? guests.filter(({ owner }) => owner) : [];
+    if (checked.length === 0) {
+        const fields = <GuestNames guests={guests} />;
+        return (await confirm({ ...words, title: title(guests), fields })) ? guests : [];
+    }
+    const { askForGuests } = await import('../ui/guests-question');
+    const call = (guest: Guest, params: Params) => requestGuest(guest, 'POST', `/status/${verb}`, params);
+    return (await askForGuests(guests, { ...words, title, call, checked }))?.guests ?? [];
 }
 
-export async function setPower(verb: Power, guests: Guest[]): Promise<void> {
-    if (!(await isWanted(verb, guests))) return;
+export async function setPower(verb: Power, selected: Guest[]): Promise<void> {
+    const guests = await askFor(verb, selected);
+    if (guests.length === 0) return;
     if (verb === 'stop') noteOverruled(guests);
     const label = t(verb);
     const undo = verb === 'suspend' ? (done: Guest[]) => void setPower('resume', done) : undefined;

@@ -1,5 +1,5 @@
 // Modal dialogs. The page uses them only to ask before an action.
-import { signal, type Signal } from '@preact/signals';
+import { signal, type ReadonlySignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { path } from '../app/router';
@@ -20,8 +20,10 @@ export interface Question {
     fields?: ComponentChildren;
     harmless?: boolean;
     /** The parts that a preview fills while the question is open; see preview.tsx. */
-    live?: Signal<Partial<Question>>;
+    live?: ReadonlySignal<Partial<Question>>;
     refusals?: string[];
+    /** The positions of the previewed calls that these refusals belong to. */
+    refused?: number[];
     recoverable?: string[];
     changes?: string[];
     /** The user cannot agree. */

@@ -85,7 +85,13 @@ async function readQuestion(
             preview.refusals?.length ? say(preview.refusals[0].text ?? '') : [],
         ),
     ];
-    const items = (part: keyof Preview) => previews.flatMap((preview) => preview[part] ?? []);
+    const refused = [
+        ...failures.filter(({ error }) => isDenied(error)).map(({ item: [index] }) => index),
+        ...previews.flatMap((preview, index) => (preview.refusals?.length ? index : [])),
+    ];
+    // A refused call among several is left out, so it loses nothing.
+    const made = previews.filter((_, index) => calls.length === 1 || !refused.includes(index));
+    const items = (part: keyof Preview) => made.flatMap((preview) => preview[part] ?? []);
     const ids = new Set([...items('lost'), ...items('changes')].flatMap(({ vmid }) => vmid ?? []));
     const lines = (part: keyof Preview) =>
         items(part).map((item) => describe(item, calls.length > 1 || ids.size > 1));
@@ -95,6 +101,7 @@ async function readQuestion(
         lost: shorten(lost),
         recoverable: shorten(lines('recoverable')),
         changes: shorten(lines('changes')),
+        refused,
         typeName: lost.length ? name : undefined,
         blocked: refusals.length === calls.length && !hasOthers,
     };

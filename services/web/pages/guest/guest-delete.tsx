@@ -8,9 +8,7 @@ import type { Params } from '../../core/request';
 import type { Guest } from '../../core/resource';
 import { isOn } from '../../core/schema';
 import type { Row } from '../../forms/data';
-import { ask } from '../../ui/dialog';
-import { GuestNames } from '../../ui/guest-names';
-import { previewed } from '../../ui/preview';
+import { askForGuests } from '../../ui/guests-question';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/guest';
 import { t as dialogs } from '../../texts/guest-dialogs';
@@ -37,28 +35,23 @@ async function deleteGuest(guest: Guest, params: Params): Promise<unknown> {
 
 export default async function deleteGuests(guests: Guest[]): Promise<void> {
     const one = guests.length === 1;
-    const options = await ask({
-        title: t('deleteQuestion', { name: nameGuests(guests) }),
+    const agreed = await askForGuests(guests, {
+        title: (named) => t('deleteQuestion', { name: nameGuests(named) }),
         verb: common('delete'),
-        ...previewed({
-            calls: guests.map((guest) => (params) => requestDeletion(guest, params)),
-            name: one ? guests[0].name : String(guests.length),
-            options: [
-                { name: 'purge', label: one ? t('purge') : dialogs('purge'), checked: true },
-                {
-                    name: 'destroy-unreferenced-disks',
-                    label: one ? t('destroyUnlisted') : dialogs('destroyUnlisted'),
-                },
-            ],
-            fields: <GuestNames guests={guests} />,
-        }),
+        call: requestDeletion,
+        options: [
+            { name: 'purge', label: one ? t('purge') : dialogs('purge'), checked: true },
+            {
+                name: 'destroy-unreferenced-disks',
+                label: one ? t('destroyUnlisted') : dialogs('destroyUnlisted'),
+            },
+        ],
     });
-    if (!options) return;
-    const params = Object.fromEntries(options) as Params;
+    if (!agreed) return;
     const deleted = await runForGuests(
         common('delete'),
-        guests,
-        (guest) => deleteGuest(guest, params),
+        agreed.guests,
+        (guest) => deleteGuest(guest, agreed.params),
         undefined,
         offerReturn,
     );
