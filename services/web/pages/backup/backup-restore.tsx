@@ -51,6 +51,7 @@ const INPUTS = [
     'bwlimit',
 ];
 
+const isDamaged = (backup: Row) => (backup.verification as Row | undefined)?.state === 'failed';
 const nameOf = (guest: Guest) => `${guest.name} (${guest.vmid})`;
 const readText = (node: string, volume: string) =>
     request<string>('GET /nodes/{node}/vzdump/extractconfig', { node, volume });
@@ -73,7 +74,7 @@ function obstacleToReplace(guest: Guest, node: string): FormNote | undefined {
 }
 
 /** The choice between a new guest and the original. */
-function choiceOfTarget({ node, freeId, original }: Plan): Partial<FormSpec> {
+function choiceOfTarget({ node, backup, freeId, original }: Plan): Partial<FormSpec> {
     const replaces = (values: Values) => (values.how === 'replace' ? original : undefined);
     const options = [
         { value: 'new', label: t('asNew'), detail: t('asNewDetail') },
@@ -104,6 +105,7 @@ function choiceOfTarget({ node, freeId, original }: Plan): Partial<FormSpec> {
             const title = t('replaceQuestion', { name: nameOf(original) });
             const method = `POST /nodes/{node}/${original.type}`;
             return {
+                text: isDamaged(backup) ? t('isDamaged') : undefined,
                 title,
                 verb: t('restore'),
                 ...previewedRequest(method, params, original.name),
@@ -160,7 +162,7 @@ function RestoreForm(plan: Plan) {
             choices={{ storage: storageChoices(node, isVm ? 'images' : 'rootdir') }}
             onClose={closePanel}
         >
-            {(backup.verification as Row | undefined)?.state === 'failed' && <Note text={t('isDamaged')} />}
+            {isDamaged(backup) && <Note text={t('isDamaged')} />}
             <SavedFacts {...plan} />
         </Form>
     );

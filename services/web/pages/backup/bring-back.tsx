@@ -40,10 +40,11 @@ async function bringBack(row: SavedGuest): Promise<void> {
     returning.value = returning.peek().filter((other) => other !== guest);
 }
 
-/** A guest whose id is taken needs the form. */
+/** A guest needs the form if its id is taken, or if all its backups are damaged. */
 export function BringBackButton({ row, isMain }: { row: SavedGuest; isMain?: boolean }) {
     const busy = returning.value.includes(row.guest ?? '');
-    if (row['id-taken'] && !busy) {
+    const isDamaged = !row.bin && row.verification === 'failed';
+    if ((row['id-taken'] || isDamaged) && !busy) {
         return (
             <a class="btn" href={placeOfSaved(row)}>
                 {t('bringBackMore')}
@@ -106,7 +107,11 @@ function ReturnForm({ row, saved, freeId }: { row: SavedGuest; saved: SavedGuest
             help={{ newid: '', storage: '', target: '' }}
             effective={{ storage: backups('originalStorages') }}
             toRequest={({ source, ...values }) => (source === BIN ? values : { ...values, volid: source })}
-            notes={({ newid }, set) => [
+            notes={({ newid, source }, set) => [
+                saved.some(({ volid, verification }) => volid === source && verification === 'failed') && {
+                    text: backups(good ? 'isDamaged' : 'allDamaged'),
+                    at: 'source',
+                },
                 !!row['id-taken'] && {
                     text: t('idTaken', { id: String(row.vmid) }),
                     tone: 'info',

@@ -1,0 +1,61 @@
+"""What a restore brings back, and what it warns of. Guest ids 7950 to 7959."""
+import os
+import pathlib
+import time
+
+from support.forms import FormCase
+from support.rest import TaskError
+
+
+class Returns(FormCase):
+    def add_store(self, name: str) -> pathlib.Path:
+        rest, folder = self.env.rest, pathlib.Path(self.env.node.state_dir, "stores", name)
+        rest.wait(rest.post(self.env.path("backup-stores"), store=name, path=folder, storage=name))
+        self.addCleanup(rest.delete, f"/access/users/store-{name}@pve")
+        self.addCleanup(rest.delete, self.env.path("backup-stores", name))
+        self.addCleanup(rest.delete, f"/storage/{name}", force=1)
+        return folder
+
+    def save(self, vmid: int, storage: str) -> str:
+        rest = self.env.rest
+        rest.wait(rest.post(self.env.path("vzdump"), vmid=vmid, storage=storage))
+        return max(str(row["volid"]) for row in rest.get(self.env.path("storage", storage, "content"), vmid=vmid,
+                                                         content="backup"))
+
+    def open_restore(self, vmid: int, volid: str) -> None:
+        self.page.open(f"/guest/{vmid}/backups")
+        self.act_on(volid, "Restore")
+
+    def test_the_good_backup_comes_back_and_each_form_names_the_damaged_one(self) -> None:
+        rest, page, folder = self.env.rest, self.page, self.add_store("worn")
+        rest.wait(rest.post(self.env.path("qemu"), vmid=7950, name="good", memory=64, scsi0="local:0.004,format=raw"))
+        self.save(7950, "worn")
+        chunks = set(folder.glob(".chunks/*/*"))
+        rest.put(self.env.path("qemu", 7950, "config"), name="worn")
+        disk = rest.get(self.env.path("storage", "local", "content", self.config(7950)["scsi0"].split(",")[0]))["path"]
+        self.env.run("dd", "if=/dev/urandom", f"of={disk}", "bs=4096", "count=1", "conv=notrunc", "status=none")
+        time.sleep(1)  # the name of a backup has its second
+        damaged = self.save(7950, "worn")
+        for chunk in set(folder.glob(".chunks/*/*")) - chunks:
+            chunk.write_bytes(os.urandom(64))
+        self.assertRaises(TaskError, rest.wait, rest.post(self.env.path("backup-stores", "worn", "verify")))
+
+        self.open_restore(7950, damaged)
+        page.find(".side-panel .note", "failed its verification")
+        page.click(".side-panel [name=how][value=replace]")
+        page.press("Restore", ".side-panel")
+        self.assertIn("failed its verification", page.read_preview())
+        page.press("Cancel")
+
+        self.destroy("qemu", 7950)
+        page.open("/backups?q=7950")
+        page.click("td button.link")
+        self.assertNotEqual(page.find(".side-panel [name=source]").get_attribute("value"), damaged)
+        page.choose(".side-panel [name=source]", damaged)
+        page.find(".side-panel .note", "failed its verification")
+        page.inspect("bring-back-damaged")
+        page.press("Cancel", ".side-panel")
+        page.press("Bring it back", "td")
+        self.addCleanup(self.destroy, "qemu", 7950)
+        page.find(".notice", "back: done")
+        self.assertEqual(self.config(7950)["name"], "good")
