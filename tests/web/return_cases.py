@@ -59,3 +59,24 @@ class Returns(FormCase):
         self.addCleanup(self.destroy, "qemu", 7950)
         page.find(".notice", "back: done")
         self.assertEqual(self.config(7950)["name"], "good")
+
+    def test_each_volume_of_a_container_returns_to_its_storage(self) -> None:
+        rest, page = self.env.rest, self.page
+        for name in ("roots", "mounts", "lost"):
+            rest.post("/storage", storage=name, type="dir", path=f"{self.env.node.state_dir}/{name}", content="rootdir")
+            self.addCleanup(rest.delete, f"/storage/{name}", force=1)
+        self.make_container(7951, rootfs="roots:0", mp0="mounts:0,mp=/srv", mp1="lost:0,mp=/opt")
+        volid = self.save(7951, "local")
+        self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("storage", "local", "content", volid))))
+        self.open_restore(7951, volid)
+        page.fill(".side-panel [name=vmid]", "7952")
+        page.press("Restore", ".side-panel")
+        self.addCleanup(self.destroy, "lxc", 7952)
+        page.find(".notice", "Restore: done")
+        config = self.config(7952, "lxc")
+        self.assertEqual([config[key].split(":")[0] for key in ("rootfs", "mp0", "mp1")], ["roots", "mounts", "lost"])
+
+        rest.put("/storage/lost", content="iso")
+        self.addCleanup(rest.put, "/storage/lost", content="rootdir")
+        self.open_restore(7951, volid)
+        page.wait("the root's storage", lambda: page.find(".side-panel [name=storage]").get_attribute("value") == "roots")

@@ -139,7 +139,10 @@ function RestoreForm(plan: Plan) {
     const volid = toText(backup.volid);
     const isVm = backup.subtype === 'qemu';
     const storages = storageNames(node, isVm ? 'images' : 'rootdir');
-    const before = ownDisks(saved).map(({ volume }) => volume.split(':')[0]);
+    // If one storage must take all volumes, that of a container's root is the first choice.
+    const before = ownDisks(saved)
+        .toSorted((a, b) => Number(b.name === 'rootfs') - Number(a.name === 'rootfs'))
+        .map(({ volume }) => volume.split(':')[0]);
     const returns = before.every((name) => storages.includes(name));
     const storage = returns ? '' : (before.find((name) => storages.includes(name)) ?? storages[0] ?? '');
     return (
