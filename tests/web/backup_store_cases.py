@@ -29,3 +29,25 @@ class BackupStoreCases(BrowserCase):
         page.find("[name=remote]")
         page.find("[name=resync-corrupt]")
         page.inspect("backup-store-sync-form")
+
+    def test_the_prune_of_a_store_lists_what_the_present_choice_removes(self) -> None:
+        page, env, path = self.page, self.env, self.env.path("backup-stores", "pruned")
+        env.rest.wait(env.rest.post(env.path("backup-stores"), store="pruned", path=env.node.state_dir + "/stores/pruned",
+                                    **{"prune-backups": "keep-last=1"}))
+        self.addCleanup(env.rest.delete, path)
+        client = StoreClient(env.node.address, 8007, "pruned", *env.token.split("="))
+        for day in range(4):
+            client.back_up("100", 1769860800 + day * 86400, b"disk")
+        page.go("/backup-stores")
+        page.press("Actions for pruned")
+        page.press("Prune")
+        page.find("dialog p", "removes 3 of 4 backups")
+        page.inspect("prune-store")
+        page.choose("dialog [name=retention]", "keep-last=3")
+        page.find("dialog p", "removes 1 backup of 4")
+        self.assertEqual([item.text for item in page.all("dialog li")], ["vm/100/2026-01-31T12:00:00Z"])
+        self.assertEqual(len(env.rest.get(f"{path}/snapshots")), 4)
+        self.assertNotIn("prune-status", env.rest.get(path))  # a dry run must not hide an overdue job
+        page.agree("Prune", "pruned")
+        page.find(".notice", "Prune · pruned: done")
+        self.assertEqual(len(env.rest.get(f"{path}/snapshots")), 3)

@@ -47,3 +47,10 @@ export function readPause(reason = ''): { disk: string; lacksSpace: boolean } {
 export function lockOutCause(message: string): string {
     return /(the change would cut .*)\. Allow that address first/s.exec(message)?.[1] ?? message;
 }
+
+/** Reads the log of a store's prune with dry-run. Returns undefined unless its list agrees with its last line. */
+export function readDryPrune(lines: string[]): { removed: string[]; total: number } | undefined {
+    const removed = lines.flatMap((line) => /\bwould remove (\S+)$/.exec(line)?.[1] ?? []);
+    const sum = /\bwould remove (\d+) of (\d+) snapshots$/m.exec(lines.join('\n'));
+    return sum && Number(sum[1]) === removed.length ? { removed, total: Number(sum[2]) } : undefined;
+}

@@ -2,19 +2,17 @@
 import { call, request } from '../../app/api';
 import { nameOfSaved, readDeletedGuests, type SavedGuest } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
-import { query } from '../../app/router';
 import { useLoad } from '../../app/use-api';
 import { isOn, toText } from '../../core/schema';
 import { formatValue } from '../../forms/answer';
 import type { Row } from '../../forms/data';
-import { openPanel } from '../../forms/panel';
 import { Section, type RowAction } from '../../forms/section';
 import { Button } from '../../ui/button';
 import { previewedRemoval } from '../../ui/preview';
 import { t as files } from '../../texts/backup-files';
 import { t } from '../../texts/backups';
 import { BackupFiles } from './backup-files';
-import { PrunePanel } from './backup-prune';
+import { pruneStorage } from './backup-prune';
 import { BackupConfiguration, Restore } from './backup-restore';
 
 export const CONTENT = '/nodes/{node}/storage/{storage}/content';
@@ -103,9 +101,8 @@ export function StorageBackups({ node, storage }: { node: string; storage: strin
             add={false}
             {...backupChanges(node)}
             actions={backupActions(node)}
-            panel={query.value.get('action') === 'prune' && <PrunePanel {...{ node, storage }} />}
         >
-            <Button onClick={() => openPanel({ action: 'prune' })}>{t('prune')}</Button>
+            <Button onClick={() => pruneStorage(node, storage)}>{t('prune')}</Button>
         </Section>
     );
 }

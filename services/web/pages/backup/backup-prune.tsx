@@ -1,60 +1,175 @@
-// The side panel that prunes a storage. It shows what a retention removes before it removes anything.
-import { useState } from 'preact/hooks';
-import { request } from '../../app/api';
+// The question that prunes a storage or a backup store. It lists what the chosen retention removes.
+import { signal, type Signal } from '@preact/signals';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { describeError, request, TaskError } from '../../app/api';
+import { waitForExit } from '../../app/tasks';
+import { filled } from '../../core/form-request';
 import { toText, type Values } from '../../core/schema';
+import { outcomeOf, parseUpid } from '../../core/task';
+import { readDryPrune } from '../../core/wording';
+import { Advanced } from '../../forms/advanced';
 import { runChange, type Row } from '../../forms/data';
-import { FormPanel } from '../../forms/form';
-import { closePanel } from '../../forms/panel';
-import { Button } from '../../ui/button';
-import { confirm } from '../../ui/dialog';
-import { previewed } from '../../ui/preview';
+import { Parameter } from '../../forms/parameter';
+import { helpOf, labelOf, schemaOf } from '../../forms/schema';
+import { confirm, type Question } from '../../ui/dialog';
 import { t as jobs } from '../../texts/backup-jobs';
 import { t } from '../../texts/backups';
+import { t as common } from '../../texts/common';
+import { t as preview } from '../../texts/preview';
 
-const PRUNE = '/nodes/{node}/storage/{storage}/prunebackups';
+const OF_STORAGE = '/nodes/{node}/storage/{storage}/prunebackups';
+const OF_STORE = 'POST /nodes/{node}/backup-stores/{store}/prune';
+const RETENTION = 'prune-backups';
+const TYPING_PAUSE_MS = 400;
+const LOG_PAGE = 1000;
 
-function Preview({ rows, params }: { rows: Row[]; params: Values }) {
-    const removed = rows.filter((row) => row.mark === 'remove').map((row) => toText(row.volid));
-    const count = removed.length;
-    const prune = async () => {
-        const loss = previewed({
-            calls: [(more) => request(`DELETE ${PRUNE}`, { ...params, ...more })],
-            name: params.storage,
-        });
-        if (!(await confirm({ title: t('pruneQuestion', { count }), verb: t('prune'), ...loss }))) return;
-        closePanel();
-        await runChange(t('prune'), request(`DELETE ${PRUNE}`, params));
-    };
-    if (count === 0) return <p>{t('pruneNothing')}</p>;
+interface Plan {
+    removed: string[];
+    total: number;
+}
+
+interface Target {
+    name: string;
+    method: string;
+    address: Values;
+    /** Says which retention holds while the user chooses none. */
+    usual: string;
+    readPlan: (params: Values) => Promise<Plan>;
+}
+
+async function readPlanOfStorage(params: Values): Promise<Plan> {
+    const rows = await request<Row[]>(`GET ${OF_STORAGE}`, params);
+    const removed = rows.filter(({ mark }) => mark === 'remove').map(({ volid }) => toText(volid));
+    return { removed, total: rows.length };
+}
+
+/** A store tells its plan only in the log of a dry run. */
+async function readPlanOfStore(params: Values): Promise<Plan> {
+    const task = parseUpid(await request(OF_STORE, { ...params, 'dry-run': 1 }))!;
+    const { status, reason } = await waitForExit(task);
+    if (outcomeOf(status) === 'failed') throw new TaskError(status, reason);
+    const lines: string[] = [];
+    for (let start = 0; start === lines.length; start += LOG_PAGE) {
+        const part = { node: task.node, upid: task.upid, start, limit: LOG_PAGE };
+        const page = await request<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', part);
+        lines.push(...page.map((line) => line.t));
+    }
+    const plan = readDryPrune(lines);
+    if (!plan) throw new Error(preview('noPreview'));
+    return plan;
+}
+
+function PlanList({ plan: { removed, total } }: { plan: Plan }) {
+    if (removed.length === 0) return <p>{t('pruneNothing')}</p>;
     return (
         <>
-            <p>{t('pruneCount', { count, total: rows.length })}</p>
-            <pre>{removed.join('\n')}</pre>
-            <Button icon="trash" onClick={prune}>
-                {t('prune')}
-            </Button>
+            <p>{t('pruneCount', { count: removed.length, total })}</p>
+            <ul class="guest-names wraps" tabIndex={0} aria-label={common('lost')}>
+                {removed.map((name) => (
+                    <li>{name}</li>
+                ))}
+            </ul>
         </>
     );
 }
 
-export function PrunePanel({ node, storage }: { node: string; storage: string }) {
-    const [sent, setSent] = useState<Values>({});
-    const send = (params: Values) => {
-        setSent(params);
-        return request(`GET ${PRUNE}`, params);
-    };
-    return (
-        <FormPanel
-            title={t('prune')}
-            verb={t('preview')}
-            method={`GET ${PRUNE}`}
-            fixed={{ node, storage }}
-            first={['prune-backups', 'vmid', 'former']}
-            effective={{ 'prune-backups': jobs('retentionOfStorage'), vmid: jobs('allGuests') }}
-            labels={{ vmid: t('guest') }}
-            send={send}
-            result={(rows) => <Preview rows={rows as Row[]} params={sent} />}
-            onClose={closePanel}
+interface FieldsProps {
+    target: Target;
+    choice: Signal<Values>;
+    live: Signal<Partial<Question>>;
+}
+
+/** The user can agree only while the list belongs to the present choice. */
+function usePlan({ target, choice, live }: FieldsProps) {
+    const [found, setFound] = useState<{ plan?: Plan; problem?: string }>();
+    const values = choice.value;
+    useLayoutEffect(() => {
+        let isCurrent = true;
+        setFound(undefined);
+        live.value = { ...live.peek(), blocked: true };
+        const read = async () => {
+            const result: typeof found = await target.readPlan({ ...filled(values), ...target.address }).then(
+                (plan) => ({ plan }),
+                (error) => ({ problem: describeError(error) }),
+            );
+            if (!isCurrent) return;
+            setFound(result);
+            live.value = result?.plan?.removed.length ? { typeName: target.name } : { blocked: true };
+        };
+        const timer = setTimeout(read, Object.keys(values).length > 0 ? TYPING_PAUSE_MS : 0);
+        return () => {
+            isCurrent = false;
+            clearTimeout(timer);
+        };
+    }, [target, live, values]);
+    return found;
+}
+
+function PruneFields(props: FieldsProps) {
+    const { target, choice } = props;
+    const found = usePlan(props);
+    const { fields } = schemaOf(target.method);
+    const labelFor = (name: string) => (name === 'vmid' ? t('guest') : labelOf(name));
+    const effective: Values = { [RETENTION]: target.usual, vmid: jobs('allGuests') };
+    const input = (name: string) => (
+        <Parameter
+            key={name}
+            name={name}
+            label={labelFor(name)}
+            field={fields[name]}
+            value={choice.value[name] ?? ''}
+            effective={effective[name]}
+            help={name === RETENTION ? '' : undefined}
+            onChange={(value) => (choice.value = { ...choice.peek(), [name]: value })}
         />
     );
+    const filters = Object.keys(fields)
+        .filter((name) => ![RETENTION, 'dry-run', 'preview', ...Object.keys(target.address)].includes(name))
+        .map((name) => ({ value: name, label: labelFor(name), detail: helpOf(fields[name]) }));
+    return (
+        <>
+            <div class="form-inputs">{input(RETENTION)}</div>
+            <Advanced inputs={filters}>{input}</Advanced>
+            {!found && (
+                <p class="muted" role="status">
+                    {preview('reading')}
+                </p>
+            )}
+            {found?.problem && (
+                <p class="alert" role="alert">
+                    {found.problem}
+                </p>
+            )}
+            {found?.plan && <PlanList plan={found.plan} />}
+        </>
+    );
+}
+
+async function prune(target: Target): Promise<void> {
+    const choice = signal<Values>({});
+    const live = signal<Partial<Question>>({ blocked: true });
+    const title = `${t('prune')} · ${target.name}`;
+    const fields = <PruneFields key={target} {...{ target, choice, live }} />;
+    if (await confirm({ title, verb: t('prune'), fields, live }))
+        await runChange(title, request(target.method, { ...filled(choice.peek()), ...target.address }));
+}
+
+export function pruneStorage(node: string, storage: string): Promise<void> {
+    return prune({
+        name: storage,
+        method: `DELETE ${OF_STORAGE}`,
+        address: { node, storage },
+        usual: jobs('retentionOfStorage'),
+        readPlan: readPlanOfStorage,
+    });
+}
+
+export function pruneStore(node: string, store: string): Promise<void> {
+    return prune({
+        name: store,
+        method: OF_STORE,
+        address: { node, store },
+        usual: t('retentionOfStore'),
+        readPlan: readPlanOfStore,
+    });
 }

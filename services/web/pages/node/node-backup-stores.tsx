@@ -87,8 +87,10 @@ function storeActions(node: string): RowAction[] {
         task('connect', 'storage', t('connect'), ['storage']),
         task('verify', 'check', t('verify'), ['ignore-verified']),
         {
-            ...task('prune', 'snapshot', t('prune'), ['prune-backups', 'dry-run']),
-            note: t('pruneNote'),
+            name: 'prune',
+            icon: 'snapshot',
+            label: t('prune'),
+            run: async (row) => (await import('../backup/backup-prune')).pruneStore(node, toText(row.store)),
             applies: writes,
         },
         { ...task('gc', 'restart', t('collect')), applies: writes },
