@@ -51,3 +51,35 @@ class BackupStoreCases(BrowserCase):
         page.agree("Prune", "pruned")
         page.find(".notice", "Prune · pruned: done")
         self.assertEqual(len(env.rest.get(f"{path}/snapshots")), 3)
+
+    def test_a_tick_encrypts_a_new_store_and_only_a_question_ends_that(self) -> None:
+        page, env = self.page, self.env
+        page.go("/backup-stores?add=1")
+        for name, text in (("store", "sealed"), ("path", env.node.state_dir + "/stores/sealed"), ("storage", "sealed")):
+            page.fill(f"[name={name}]", text)
+        page.click("[name=encrypt]")
+        page.inspect("store-with-encryption")
+        page.click("form [type=submit]")
+        self.addCleanup(env.rest.delete, "/access/users/store-sealed@pve")
+        self.addCleanup(env.rest.delete, env.path("backup-stores", "sealed"))
+        self.addCleanup(env.rest.delete, "/storage/sealed", force=1)
+        page.find(".side-panel a[download]", "Save the key file")
+        [key] = [row["fingerprint"] for row in env.rest.get("/storage/sealed/keys") if row["current"]]
+        page.find(".side-panel pre", key)
+        page.inspect("store-key")
+
+        page.open("/storage?edit=sealed")
+        page.fill("[name=encryption-key]", "")
+        page.click(".side-panel h2")
+        page.press("Save", "form")
+        page.find("dialog", "Stop encrypting the backups on sealed?")
+        page.inspect("stop-encryption")
+        self.assertIn("encryption-key", env.rest.get("/storage/sealed"))
+        page.press("Stop encrypting")
+        self.assertNotIn("Undo", page.find(".notice", "sealed").text)
+        self.assertNotIn("encryption-key", env.rest.get("/storage/sealed"))
+        page.open("/storage")
+        page.press("Actions for sealed")
+        page.press("Encryption key")
+        page.find(".side-panel p", "not encrypted")
+        page.find(".side-panel pre", key)

@@ -213,9 +213,9 @@ export interface FormProps extends FormSpec {
 
 /** A form without a frame, for editing in place. */
 export function Form({ onClose, children, ...spec }: FormProps) {
-    const onDone: FormSpec['onDone'] = (answer, params) => {
+    const onDone: FormSpec['onDone'] = (...result) => {
         if (!spec.result) onClose();
-        spec.onDone?.(answer, params);
+        spec.onDone?.(...result);
     };
     const form = useForm({ ...spec, onDone });
     const [main, others] = arrange(form);

@@ -48,6 +48,8 @@ export interface FormSpec {
     current?: Values;
     /** Reads the thing again, for its new digest. With it, the notice offers to undo an edit. */
     reread?: () => Promise<Row>;
+    /** An edit of one of these inputs has no undo. */
+    irreversible?: string[];
     /** The inputs to show first; a form shows at most eight. The others are under "Advanced". */
     first?: string[];
     /** Sorts the inputs under "Advanced" into groups. */
@@ -96,7 +98,7 @@ export interface FormSpec {
     result?: (answer: unknown) => ComponentChildren;
     /** Reports the node that the form has chosen, so that its owner can load the choices for it. */
     onNode?: (node: string) => void;
-    onDone?: (answer: unknown, params: Values) => void;
+    onDone?: (answer: unknown, params: Values, values: Values) => void;
 }
 
 export interface Problem {
@@ -183,7 +185,8 @@ async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<
 /** The undo carries the digest of the new state, so it fails if somebody has changed the thing since. */
 async function undoOf(spec: FormSpec, before: Values | undefined, values: Values) {
     const { fields } = schemaOf(spec.method);
-    if (spec.followUp?.(values)) return undefined;
+    const isEdited = (name: string) => (values[name] ?? '') !== (before?.[name] ?? '');
+    if (spec.followUp?.(values) || spec.irreversible?.some(isEdited)) return undefined;
     const back = before && spec.reread && opposite(fields, before, spec.toRequest?.(values) ?? values);
     const now = back && (await spec.reread?.().catch(() => undefined));
     if (!back || !now || Object.keys(back).length === 0) return undefined;
@@ -278,13 +281,13 @@ export function useForm(spec: FormSpec): FormState {
             if (!spec.result) notifyDone(spec.title, { link, undo, warned }, spec.done?.(params));
         }
         setAnswer({ data });
-        if (shown.current) spec.onDone?.(data, params);
+        if (shown.current) spec.onDone?.(data, params, values);
     };
     const submit = async () => {
         if (busy || notes.some((note) => note.blocks)) return;
         if (current && spec.reread && !hasChanges(spec, params) && !spec.followUp?.(values)) {
             draft.discard();
-            return spec.onDone?.(null, params);
+            return spec.onDone?.(null, params, values);
         }
         const reasons = findSlips(content);
         if (Object.keys(reasons).length > 0) return fail({ message: t('checkInputs'), reasons, isOwn: true });

@@ -2,21 +2,25 @@
 import { request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { go, query } from '../../app/router';
-import { toText, toValues } from '../../core/schema';
+import { isOn, toText, toValues, type Values } from '../../core/schema';
 import { endsWithWarnings } from '../../core/wording';
 import { Answer } from '../../forms/answer';
 import { runChange, useFreshApi, type Row } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
-import { closePanel, openPanel } from '../../forms/panel';
+import { closePanel, openPanel, Panel } from '../../forms/panel';
 import { Section, type RowAction } from '../../forms/section';
+import type { FormSpec } from '../../forms/use-form';
 import { Button } from '../../ui/button';
 import { ask } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
 import { Loaded } from '../../ui/parts';
 import { t as s3 } from '../../texts/backup-s3';
 import { t } from '../../texts/backup-stores';
+import { t as backups } from '../../texts/backups';
 import { t as common } from '../../texts/common';
+import { t as things } from '../../texts/things';
 import { formatBytes, formatTime } from '../../words/format';
+import { StorageKeys } from '../storage/storage-key';
 import {
     absentFor,
     addressOf,
@@ -69,6 +73,39 @@ function ServerForm({ node }: { node: string }) {
     );
 }
 
+/** The tick that gives the new storage of a store a key. The page then offers the key for saving. */
+function encryption(): Partial<FormSpec> {
+    const wants = (values: Values) => isOn(values.encrypt);
+    return {
+        extra: { encrypt: { type: 'boolean' } },
+        labels: { encrypt: t('encrypt') },
+        help: { encrypt: t('encryptHelp') },
+        needed: (values) => (wants(values) ? ['storage'] : []),
+        followUp: (values) =>
+            wants(values)
+                ? {
+                      method: 'PUT /storage/{storage}',
+                      params: { storage: values.storage ?? '', 'encryption-key': 'autogen' },
+                  }
+                : undefined,
+        wait: true,
+        onDone: (_, { storage }, values) => {
+            if (wants(values)) openPanel({ action: 'key', for: storage });
+        },
+    };
+}
+
+function StoresPanel({ node, action }: { node: string; action: string }) {
+    if (action === 'bucket') return <BucketForm node={node} />;
+    if (action === 'server') return <ServerForm node={node} />;
+    const storage = query.value.get('for') ?? '';
+    return (
+        <Panel title={`${backups('key')} · ${storage}`} onClose={closePanel}>
+            <StorageKeys storage={storage} />
+        </Panel>
+    );
+}
+
 function storeActions(node: string): RowAction[] {
     const task = (name: string, icon: IconName, label: string, first: string[] = []): RowAction => ({
         name,
@@ -84,7 +121,18 @@ function storeActions(node: string): RowAction[] {
     const writes = (row: Row) => !isReadOnly(row);
     return [
         { name: 'connection', icon: 'lock', label: t('connection'), view: details },
-        task('connect', 'storage', t('connect'), ['storage']),
+        {
+            name: 'connect',
+            icon: 'storage',
+            label: t('connect'),
+            form: (row) => ({
+                ...encryption(),
+                method: `POST ${API}/{store}/connect`,
+                fixed: { node, store: toText(row.store) },
+                first: ['storage', 'encrypt'],
+                done: ({ storage }) => things('storageAdded', { name: storage }),
+            }),
+        },
         task('verify', 'check', t('verify'), ['ignore-verified']),
         {
             name: 'prune',
@@ -132,7 +180,7 @@ function Upkeep({ row }: { row: Row }) {
 }
 
 function Stores({ node }: { node: string }) {
-    const action = query.value.get('action');
+    const action = query.value.get('action') ?? '';
     return (
         <Section
             thing="backupStore"
@@ -147,20 +195,22 @@ function Stores({ node }: { node: string }) {
                 { title: t('collection'), cell: (row) => <Upkeep row={row} />, minor: true },
                 { title: t('verification'), cell: (row) => <LastRun row={row} job="verify" />, minor: true },
             ]}
-            first={['store', 'path', 'storage', 'verify-schedule', 'prune-schedule', 'prune-backups']}
+            first={[
+                'store',
+                'path',
+                'storage',
+                'encrypt',
+                'verify-schedule',
+                'prune-schedule',
+                'prune-backups',
+            ]}
             empty={t('noStores')}
-            add={{ wait: true, absent: () => absentFor({}) }}
+            add={{ ...encryption(), absent: () => absentFor({}) }}
             edit={editStore}
             link={(row) => addressOf(node, { store: toText(row.store) })}
             remove={() => ({ verb: t('remove'), previewed: true })}
             actions={storeActions(node)}
-            panel={
-                action === 'bucket' ? (
-                    <BucketForm node={node} />
-                ) : (
-                    action === 'server' && <ServerForm node={node} />
-                )
-            }
+            panel={['bucket', 'server', 'key'].includes(action) && <StoresPanel {...{ node, action }} />}
         >
             <Button
                 refusal={lacks(`/nodes/${node}`, 'Sys.Modify')}

@@ -71,7 +71,7 @@ function contentControl(input: InputProps, type: unknown) {
     return <Radios {...input} options={options} />;
 }
 
-function showKeyOfNewStorage(_: unknown, params: Values): void {
+function showNewKey(_: unknown, params: Values): void {
     openPanel(params['encryption-key'] ? { action: 'key', for: params.storage } : {});
 }
 
@@ -103,7 +103,7 @@ export function newStorageForm({ value: type, label }: Option): Partial<FormSpec
             path: storageType(type).kind === 'share' && storage ? `/mnt/pve/${storage}` : '',
         }),
         help: { storage: '', path: '', 'encryption-key': backups('keyHelp') },
-        onDone: showKeyOfNewStorage,
+        onDone: showNewKey,
     };
 }
 
@@ -112,9 +112,22 @@ export function editStorageForm({ type }: Row): Partial<FormSpec> {
         first: [...whereOf(type), 'content', 'nodes', 'shared', 'disable'],
         hide: [...FIXED, ...(isDiskShare(type) ? ['server'] : [])],
         suggestions: {
+            'encryption-key': [{ value: 'autogen', label: backups('newKey') }],
             pool: [],
             content: contentsOf(type),
         },
         controls: { content: (input) => contentControl(input, type) },
+        effective: { 'encryption-key': backups('noKey') },
+        // An undo cannot send the old key, and must not end encryption without a question.
+        irreversible: ['encryption-key'],
+        question: (params) =>
+            splitList(params.delete ?? '').includes('encryption-key')
+                ? {
+                      title: backups('stopEncryptionQuestion', { storage: params.storage }),
+                      text: backups('stopEncryptionText'),
+                      verb: backups('stopEncryption'),
+                  }
+                : undefined,
+        onDone: showNewKey,
     };
 }

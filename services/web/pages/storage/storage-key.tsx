@@ -30,7 +30,8 @@ export function StorageKeys({ storage }: { storage: string }) {
         <Loaded from={keys}>
             {(rows) => (
                 <>
-                    <p class="warn">{t('keyWarning')}</p>
+                    {!rows.some(({ current }) => current) && <p>{t('keyNone')}</p>}
+                    {rows.length > 0 && <p class="warn">{t('keyWarning')}</p>}
                     {rows.map((row) => (
                         <div key={row.fingerprint}>
                             {!row.current && <h3>{t('keyOld')}</h3>}

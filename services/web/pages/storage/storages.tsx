@@ -5,6 +5,7 @@ import { mayAnywhere } from '../../app/rights';
 import { hasPlace } from '../../app/sites';
 import { isOn, splitList, toText } from '../../core/schema';
 import { healthOf } from '../../core/storage-health';
+import { storageType } from '../../core/storage-types';
 import { useFresh, type Row } from '../../forms/data';
 import { labelOf, wordFor } from '../../forms/schema';
 import { Section } from '../../forms/section';
@@ -143,7 +144,8 @@ export default function Storages() {
                     name: 'key',
                     icon: 'lock',
                     label: backups('key'),
-                    applies: (row) => !!row['encryption-key'],
+                    // A storage without a key may still hold encrypted backups.
+                    applies: (row) => storageType(row.type).keys.includes('encryption-key'),
                     view: (row) => <StorageKeys storage={toText(row.storage)} />,
                 },
             ]}
