@@ -18,3 +18,26 @@ class Questions(GuestCase):
         page.agree("Delete", "2")
         page.find(".notice", "2 guests: done")
         self.assertEqual({row["vmid"] for row in rest.get(self.env.path("qemu"))} & {7940, 7941, 7942}, {7941})
+
+    def test_a_disk_grows_once_and_asks_before_it_outgrows_its_storage(self) -> None:
+        page, rest = self.page, self.env.rest
+        self.add_vm(7943, "growing", scsi0="local:1,format=qcow2")
+        page.open("/guest/7943/hardware?action=grow&for=scsi0")
+        page.fill("[name=growth]", "1023999")
+        page.find(".side-panel .note", "has only")
+        page.find(".side-panel dt", "Free on local")
+        page.press("Grow", "form")
+        page.find("dialog", "Grow scsi0 to")
+        page.inspect("grow-question")
+        page.press("Cancel")
+        page.fill("[name=growth]", "2")
+        page.wait("both sizes", lambda: [item.text for item in page.all(".side-panel dd")][:2] == ["1.0 GiB", "3.0 GiB"])
+        page.inspect("grow")
+        page.run("const plain = fetch; window.fetch = (url, options) => plain(url, options).then((answer) =>"
+                 "String(url).endsWith('/resize') ? Promise.reject(new Error('lost')) : answer)")
+        page.press("Grow", "form")
+        page.find(".form-problems")
+        page.find(".side-panel .note", "already grown to 3.0 GiB")
+        page.click(".side-panel summary", "As a command")
+        self.assertRegex(page.find(".side-panel pre").text, r" 3G\b")
+        self.assertIn("size=3G", rest.get(self.env.path("qemu", 7943, "config"))["scsi0"])

@@ -6,10 +6,16 @@ import type { FormNote } from './use-form';
 
 const GIB = 2 ** 30;
 
-export function spaceNote(node: string, storage: string, gib: number, at: string): FormNote | false {
+/** Returns undefined if the node does not report the size of the storage. */
+export function freeBytes(node: string, storage: string): number | undefined {
     const { disk = 0, maxdisk = 0, full } = store.peek(`storage/${node}/${storage}`) ?? {};
-    const free = full ? 0 : maxdisk - disk;
-    if (!(maxdisk > 0 && gib * GIB > free)) return false;
+    if (maxdisk === 0) return undefined;
+    return full ? 0 : maxdisk - disk;
+}
+
+export function spaceNote(node: string, storage: string, gib: number, at: string): FormNote | false {
+    const free = freeBytes(node, storage);
+    if (free === undefined || !(gib * GIB > free)) return false;
     return {
         at,
         text: t('tooLittleSpace', { storage, free: formatBytes(free), size: formatBytes(gib * GIB) }),

@@ -32,6 +32,7 @@ import { t as hardware } from '../../texts/hardware';
 import { addressOf, configForm, fieldsOf, methodOf, settingRefusal, type GuestConfig } from './guest-config';
 import { partsIn, titleOf } from './guest-describe';
 import { addingForm, attachForm, formatInput, mediumInput, type Offers } from './guest-devices';
+import { growForm } from './guest-grow';
 
 const change = (guest: Guest, params: Values) => requestGuest(guest, 'PUT', '/config', params);
 const readConfig = async (guest: Guest) => toValues(await configForm(guest).reread());
@@ -172,19 +173,6 @@ export function deviceMenu(guest: Guest, config: GuestConfig, name: string): Men
     ];
 }
 
-function growForm(guest: Guest, name: string): Omit<FormSpec, 'title'> {
-    return {
-        verb: t('grow'),
-        method: methodOf(guest, 'PUT', '/resize'),
-        fixed: { ...addressOf(guest), disk: name },
-        extra: { growth: { type: 'number', required: true, help: t('growthHelp') } },
-        only: ['growth'],
-        errorsAt: { size: 'growth' },
-        toRequest: (values) => ({ size: values.growth ? `+${values.growth}G` : '' }),
-        wait: true,
-    };
-}
-
 function moveForm(guest: Guest, name: string, value: string): Omit<FormSpec, 'title'> {
     const isVm = guest.type === 'qemu';
     const storage = ownDisks({ [name]: value })[0]?.volume.split(':')[0] ?? '';
@@ -225,7 +213,7 @@ export function actionForm(
     if (!isDevice(name) || !value) return undefined;
     const title = `${t.known(action)} · ${titleOf(name, value)}`;
     if (action === 'attach') return addingForm(guest, config, title, attachForm(guest, config, name));
-    if (action === 'grow') return { title, ...growForm(guest, name) };
+    if (action === 'grow') return { title, ...growForm(guest, name, value) };
     if (action === 'move') return { title, ...moveForm(guest, name, value) };
     if (action !== 'medium') return undefined;
     const iso = partsIn(guest, name, value).file?.replace(/^none$/, '') ?? '';
