@@ -80,3 +80,22 @@ class Returns(FormCase):
         self.addCleanup(rest.put, "/storage/lost", content="rootdir")
         self.open_restore(7951, volid)
         page.wait("the root's storage", lambda: page.find(".side-panel [name=storage]").get_attribute("value") == "roots")
+
+    def test_a_copy_names_the_guest_that_has_its_address(self) -> None:
+        rest, page = self.env.rest, self.page
+        self.make_container(7953, rootfs="local:0", net0="name=eth0,bridge=vmbr0,ip=192.0.2.53/24")
+        volid = self.save(7953, "local")
+        self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("storage", "local", "content", volid))))
+        self.open_restore(7953, volid)
+        page.fill(".side-panel [name=vmid]", "7954")
+        page.press("Restore", ".side-panel")
+        self.addCleanup(self.destroy, "lxc", 7954)
+        page.find(".notice", "guest 7953 has the address 192.0.2.53")
+        page.inspect("copy-with-address")
+        page.wait("the restore", lambda: "lock" not in self.config(7954, "lxc"))
+
+        page.open("/guest/7953?action=clone")
+        page.fill(".side-panel [name=newid]", "7955")
+        page.press("Clone", ".side-panel")
+        self.addCleanup(self.destroy, "lxc", 7955)
+        page.find(".notice", "guest 7953 has the address 192.0.2.53")

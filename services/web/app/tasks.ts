@@ -1,10 +1,11 @@
 // The recent tasks of the cluster, and the way to start one.
 import { computed, signal } from '@preact/signals';
+import type { Params } from '../core/request';
 import { LOCAL, splitAddress } from '../core/site';
 import { findingsOf, mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/common';
-import { ApiError, failedFor, request, TaskError } from './api';
+import { ApiError, failedFor, request, requestAnswer, TaskError } from './api';
 import { refresh } from './live';
 import { currentSite } from './site';
 import { otherTasks } from './sites';
@@ -108,6 +109,13 @@ async function readWarnings(link: string): Promise<string[]> {
     return findingsOf(log.map((line) => line.t))
         .slice(0, SHOWN_WARNINGS)
         .map(({ text }) => text);
+}
+
+/** Like request(), and shows each warning of the answer in a notice. */
+export async function requestWithWarnings(method: string, params: Params): Promise<unknown> {
+    const { data, warnings = [] } = await requestAnswer(method, params);
+    for (const text of warnings) notify(text, { warned: true });
+    return data;
 }
 
 /** Reports work that has ended well. A notice of warnings names them, and stays until the user closes it. */

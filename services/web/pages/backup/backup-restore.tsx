@@ -4,6 +4,7 @@ import { requestGuest } from '../../app/guest-calls';
 import { call } from '../../app/methods';
 import { findGuest } from '../../app/resources';
 import { lacks } from '../../app/rights';
+import { requestWithWarnings } from '../../app/tasks';
 import { useLoad } from '../../app/use-api';
 import { parseGuestFile } from '../../core/backup';
 import { ownDisks } from '../../core/guest/guest-config';
@@ -138,6 +139,7 @@ function RestoreForm(plan: Plan) {
     const { node, backup, saved, freeId } = plan;
     const volid = toText(backup.volid);
     const isVm = backup.subtype === 'qemu';
+    const method = `POST /nodes/{node}/${isVm ? 'qemu' : 'lxc'}`;
     const storages = storageNames(node, isVm ? 'images' : 'rootdir');
     // If one storage must take all volumes, that of a container's root is the first choice.
     const before = ownDisks(saved)
@@ -150,7 +152,8 @@ function RestoreForm(plan: Plan) {
             {...choiceOfTarget(plan)}
             title={t('restore')}
             verb={t('restore')}
-            method={`POST /nodes/{node}/${isVm ? 'qemu' : 'lxc'}`}
+            method={method}
+            send={(params) => requestWithWarnings(method, params)}
             fixed={isVm ? { node, archive: volid } : { node, ostemplate: volid, restore: 1 }}
             extra={{
                 how: { type: 'string' },

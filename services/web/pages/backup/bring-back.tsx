@@ -1,10 +1,11 @@
 // The way back for a deleted guest: the request, the form that chooses its source, and the offer at its address.
 import { signal } from '@preact/signals';
-import { call, requestAnswer } from '../../app/api';
+import { call } from '../../app/api';
 import { forgetDeletedGuests, isSilent, nameOfSaved, placeOfSaved } from '../../app/deleted-guests';
 import type { SavedGuest } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
 import { seesNodes } from '../../app/rights';
+import { requestWithWarnings } from '../../app/tasks';
 import { useLoad } from '../../app/use-api';
 import type { Params } from '../../core/request';
 import { storageChoices } from '../../forms/choices';
@@ -15,7 +16,6 @@ import { t } from '../../texts/all-backups';
 import { t as backups } from '../../texts/backups';
 import { Button } from '../../ui/button';
 import { Note } from '../../ui/note';
-import { notify } from '../../ui/notices';
 import { Card, Facts, Loaded } from '../../ui/parts';
 import { formatTime } from '../../words/format';
 
@@ -26,9 +26,8 @@ const BIN = 'bin';
 const returning = signal<string[]>([]);
 
 async function requestReturn(params: Params): Promise<unknown> {
-    const { data, warnings = [] } = await requestAnswer(BRING_BACK, params);
+    const data = await requestWithWarnings(BRING_BACK, params);
     forgetDeletedGuests();
-    for (const text of warnings) notify(text, { warned: true });
     return data;
 }
 

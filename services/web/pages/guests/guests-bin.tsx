@@ -1,6 +1,7 @@
 // The bin: deleted guests, each with one button that brings it back.
 import { call } from '../../app/api';
 import { may } from '../../app/rights';
+import { requestWithWarnings } from '../../app/tasks';
 import { runChange, useFresh } from '../../forms/data';
 import type { Api } from '../../gen/api';
 import { t } from '../../texts/bin';
@@ -22,7 +23,7 @@ function restore(row: Entry) {
     const name = nameOf(row);
     return runChange(
         t('restoring', { name }),
-        call('POST /cluster/bin/{entry}/restore', { entry: String(row.entry) }),
+        requestWithWarnings('POST /cluster/bin/{entry}/restore', { entry: String(row.entry) }),
     );
 }
 
