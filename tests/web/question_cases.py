@@ -41,3 +41,24 @@ class Questions(GuestCase):
         page.click(".side-panel summary", "As a command")
         self.assertRegex(page.find(".side-panel pre").text, r" 3G\b")
         self.assertIn("size=3G", rest.get(self.env.path("qemu", 7943, "config"))["scsi0"])
+
+    def test_the_questions_about_the_own_account_say_so(self) -> None:
+        page, rest = self.page, self.env.rest
+        for user in ("myself@pve", "colleague@pve"):
+            rest.post("/access/users", userid=user, password=self.env.password)
+            self.addCleanup(rest.delete, f"/access/users/{user}")
+            rest.put("/access/acl", path="/", users=user, roles="Administrator")
+        page.log_in("myself@pve", self.env.password)
+        for user, is_self in (("colleague@pve", False), ("myself@pve", True)):
+            page.open(f"/access/users?edit={user}")
+            page.find(".side-panel [name=email]")
+            self.assertEqual("This is you" in page.text(".side-panel"), is_self)
+            page.press(f"Actions for {user}")
+            page.press("Delete")
+            self.assertEqual("This is you" in page.read_preview(), is_self)
+            page.inspect("delete-account")
+            page.open(f"/access/permissions?q={user}")
+            page.click("td button[aria-label^='Actions for']")
+            page.press("Remove")
+            self.assertEqual("This is you" in page.find("dialog").text, is_self)
+            page.inspect("remove-role")
