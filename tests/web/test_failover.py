@@ -12,8 +12,38 @@ from support.rest import ADMIN
 from support.testbed import Testbed
 
 
-class Failover(NetworkCase):
+class ClusterCase(NetworkCase):
+    """Each class gets two nodes of its own, because a node keeps the votes that it has joined with."""
+
     bed: Testbed
+    first_votes: int
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.bed = Testbed("web-failover")
+        cls.addClassCleanup(cls.bed.down)
+        cls.bed.up(2)
+        cls.bed.make_cluster(first_votes=cls.first_votes)
+        cls.page = Browser(cls.bed.node(1).url)
+        cls.addClassCleanup(cls.page.quit)
+
+
+class TwoVotes(ClusterCase):
+    first_votes = 1
+
+    def test_the_form_asks_for_a_witness(self) -> None:
+        page, rest = self.page, self.bed.rest(1)
+        rest.wait(rest.post("/nodes/n1/qemu", vmid=100, name="vm100", memory=64))
+        page.log_in(ADMIN, self.bed.state["password"])
+        page.go("/ha/resources?add=1")
+        page.choose("[name=sid]", "vm:100")
+        page.find(".side-panel .note", "Add a witness")
+        page.find(".side-panel [type=submit][aria-disabled]")
+        page.inspect("ha-two-votes")
+
+
+class Failover(ClusterCase):
+    first_votes = 2
 
     def add_vm(self, vmid: int, **settings: str) -> None:
         self.rest.wait(self.rest.post("/nodes/n1/qemu", vmid=vmid, name=f"vm{vmid}", memory=64, scsi0="local:0.01", **settings))
@@ -98,17 +128,7 @@ class Failover(NetworkCase):
 def main() -> None:
     guests.make_images(None, None)  # the first time, this needs the network
     isolate("--net")  # Chromium aborts its requests when a network interface of another test changes
-    Failover.bed = bed = Testbed("web-failover")
-    try:
-        bed.up(2)
-        bed.make_cluster(first_votes=2)
-        NetworkCase.page = Browser(bed.node(1).url)
-        try:
-            unittest.main(verbosity=2, warnings="ignore")
-        finally:
-            NetworkCase.page.quit()
-    finally:
-        bed.down()
+    unittest.main(verbosity=2, warnings="ignore")
 
 
 if __name__ == "__main__":
