@@ -65,7 +65,7 @@ function Users() {
             ]}
             add={newUser}
             edit={(row) => ({
-                notes: () => [isSelf(row) && { text: accessWords('editSelf'), tone: 'info' }],
+                notes: () => [isSelf(row) && { text: accessWords('editSelf'), tone: 'info', leads: true }],
                 hide: ['keys'],
                 first: ['firstname', 'lastname', 'email', 'groups', 'comment', 'enable', 'tfa-required'],
             })}
