@@ -1,28 +1,28 @@
-"""The questions before a loss. Guest ids 7940 to 7949."""
+"""The questions before a loss. Guest ids 7910 to 7919."""
 from action_base import GuestCase
 
 
 class Questions(GuestCase):
     def test_a_guest_that_the_question_lists_as_refused_stays(self) -> None:
         page, rest = self.page, self.env.rest
-        for vmid in (7940, 7941, 7942):
-            self.add_vm(vmid, f"chosen-{vmid}", scsi0="local:0.004", protection=int(vmid == 7941))
+        for vmid in (7910, 7911, 7912):
+            self.add_vm(vmid, f"chosen-{vmid}", scsi0="local:0.004", protection=int(vmid == 7911))
         self.select_all("chosen-", 3)
         self.act_on_selection("Delete")
         text = page.read_preview()
-        rest.put(self.env.path("qemu", 7941, "config"), protection=0)  # now the server would delete it
+        rest.put(self.env.path("qemu", 7911, "config"), protection=0)  # now the server would delete it
         self.assertIn("Delete 2 guests?", text)
-        self.assertNotIn("vm-7941-disk", text)
-        self.assertIn("Refused", page.find(".guest-names li", "chosen-7941").text)
+        self.assertNotIn("vm-7911-disk", text)
+        self.assertIn("Refused", page.find(".guest-names li", "chosen-7911").text)
         page.inspect("delete-with-refusal")
         page.agree("Delete", "2")
         page.find(".notice", "2 guests: done")
-        self.assertEqual({row["vmid"] for row in rest.get(self.env.path("qemu"))} & {7940, 7941, 7942}, {7941})
+        self.assertEqual({row["vmid"] for row in rest.get(self.env.path("qemu"))} & {7910, 7911, 7912}, {7911})
 
     def test_a_disk_grows_once_and_asks_before_it_outgrows_its_storage(self) -> None:
         page, rest = self.page, self.env.rest
-        self.add_vm(7943, "growing", scsi0="local:1,format=qcow2")
-        page.open("/guest/7943/hardware?action=grow&for=scsi0")
+        self.add_vm(7913, "growing", scsi0="local:1,format=qcow2")
+        page.open("/guest/7913/hardware?action=grow&for=scsi0")
         page.fill("[name=growth]", "1023999")
         page.find(".side-panel .note", "has only")
         page.find(".side-panel dt", "Free on local")
@@ -40,7 +40,7 @@ class Questions(GuestCase):
         page.find(".side-panel .note", "already grown to 3.0 GiB")
         page.click(".side-panel summary", "As a command")
         self.assertRegex(page.find(".side-panel pre").text, r" 3G\b")
-        self.assertIn("size=3G", rest.get(self.env.path("qemu", 7943, "config"))["scsi0"])
+        self.assertIn("size=3G", rest.get(self.env.path("qemu", 7913, "config"))["scsi0"])
 
     def test_the_questions_about_the_own_account_say_so(self) -> None:
         page, rest = self.page, self.env.rest
