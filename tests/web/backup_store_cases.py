@@ -15,6 +15,7 @@ class BackupStoreCases(BrowserCase):
         page.press("Add")
         page.fill("[name=store]", "paged")
         page.fill("[name=path]", env.node.state_dir + "/stores/paged")
+        self.assertEqual(page.find("[name=verify-schedule]").get_attribute("placeholder"), "Weekly")
         page.inspect("backup-store-form")
         page.click("form [type=submit]")
         page.find("td", "stores/paged")

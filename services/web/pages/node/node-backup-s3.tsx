@@ -11,6 +11,7 @@ import { Section, type RowAction } from '../../forms/section';
 import type { FormSpec } from '../../forms/use-form';
 import { Facts, Loaded } from '../../ui/parts';
 import { bucketTexts, copyTexts, endpointTexts, t } from '../../texts/backup-s3';
+import { t as storeWords } from '../../texts/backup-stores';
 import { t as common } from '../../texts/common';
 import { formatBytes } from '../../words/format';
 
@@ -67,6 +68,9 @@ export function Traffic({ row }: { row: Row }) {
 
 const complianceNote = (mode: unknown) => mode === 'compliance' && { text: t('complianceNote') };
 
+/** Only a store in a folder verifies itself without a schedule. */
+export const folderDefaults = (): Values => ({ 'verify-schedule': storeWords('weekly') });
+
 export function editStore(row: Row): Partial<FormSpec> {
     const first = [
         'point-in-time',
@@ -76,7 +80,12 @@ export function editStore(row: Row): Partial<FormSpec> {
         'prune-schedule',
         'prune-backups',
     ];
-    return { first, absent: () => absentFor(row), notes: () => [complianceNote(row['lock-mode'])] };
+    return {
+        first,
+        effective: isInBucket(row) ? {} : folderDefaults(),
+        absent: () => absentFor(row),
+        notes: () => [complianceNote(row['lock-mode'])],
+    };
 }
 
 function useBuckets(node: string) {

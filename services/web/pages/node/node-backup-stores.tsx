@@ -29,6 +29,7 @@ import {
     describeLocation,
     editStore,
     Endpoints,
+    folderDefaults,
     isInBucket,
     isReadOnly,
     Traffic,
@@ -205,7 +206,7 @@ function Stores({ node }: { node: string }) {
                 'prune-backups',
             ]}
             empty={t('noStores')}
-            add={{ ...encryption(), absent: () => absentFor({}) }}
+            add={{ ...encryption(), effective: folderDefaults(), absent: () => absentFor({}) }}
             edit={editStore}
             link={(row) => addressOf(node, { store: toText(row.store) })}
             remove={() => ({ verb: t('remove'), previewed: true })}
