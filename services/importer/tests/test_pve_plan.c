@@ -382,7 +382,7 @@ static void the_plan_warns_about_the_id_of_a_deleted_guest(void **state)
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     (void)state;
     import_rig_init(&rig, "==> retired/100\ntime: 5\nstorages: vault\n");
-    assert_has(plan(&rig, VM), "backups or volumes on vault; the users of VM 100 can read them");
+    assert_has(plan(&rig, VM), "backups or volumes on vault; the users of VM 100 can read those volumes");
     assert_has(text_of(&rig, "retired/100"), "time: 5");
 }
 

@@ -178,7 +178,7 @@ static void test_firewall(struct node_proof *proof)
     bool is_closed = false;
     enum atl_code code =
         ATL_CALL(node_client(proof->call), firewall_v1_Options_GetCluster, &request, &row, &error);
-    if (code == ATL_OK && (row->options == NULL || row->options->enable == 0))
+    if (code == ATL_OK && row->options != NULL && row->options->has_enable && row->options->enable == 0)
         node_proof_report(proof, check, "firewall-off", NULL);
     else if (code != ATL_OK || close_port(proof, &is_closed, &error) != ATL_OK)
         node_proof_report(proof, check, "step-failed", error.text);

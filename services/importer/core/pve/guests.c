@@ -95,7 +95,7 @@ static void warn_about_retired_id(struct importer_import *import, const struct i
     const struct atl_retired retired = atl_retired_read((const char *)file->bytes, import->arena);
     importer_note(import, IMPORTER_WARNING, 0,
                   "a deleted guest with this id may have left backups or volumes on %s; the users of %s "
-                  "can read them",
+                  "can read those volumes",
                   retired.storages.count > 0 ? atl_list_to_text(&retired.storages, import->arena)
                                              : "a storage",
                   guest->label);
