@@ -195,13 +195,20 @@ class Ports(unittest.TestCase):
                                      ("bridge=ovs0,tag=10,trunks=20", True), ("bridge=lan,tag=10", False)):
             self.change(two, settings)
             self.assertEqual(self.reaches(one, two), is_reached, settings)
-        for trunks, is_tagged in (("10;20", True), ("20", False)):
-            self.change(two, f"bridge=ovs0,trunks={trunks}")
+        self.rest.post("/pools", poolid="switched")
+        self.rest.put("/pools", poolid="switched", vms=207)
+        for trunks, is_tagged in ((",trunks=10;20", True), (",trunks=20", False), ("", False)):
+            self.change(two, f"bridge=ovs0{trunks}")
             with ThreadPoolExecutor() as pool:
                 capture = pool.submit(self.sh, "timeout 4 tcpdump -Z root -lne -c 1 -i veth207i0 -Q out vlan 10 || true")
                 while not capture.done():
                     self.reaches(one, two)
             self.assertEqual("vlan 10" in capture.result(), is_tagged, trunks)
+        self.change(one, "bridge=ovs0")
+        self.assertTrue(self.reaches(one, two))
+        self.rest.put(f"/nodes/n1/lxc/{two.vmid}/firewall/options", enable=1)
+        wait_for("the filter of the port", 10, lambda: not self.reaches(one, two))
+        wait_for("the way through its bridge", 10, lambda: self.reaches(two, one))
         two.task(1, "status/stop")
         wait_for("the switch to forget the port", 10, lambda: self.sh("ovs-vsctl list-ports ovs0") == "veth206i0\n")
 
