@@ -137,8 +137,14 @@ static struct importer_source_file keep_switches(struct importer_import *import,
                                                  const struct importer_guest *guest, bool is_on_at_source)
 {
     struct importer_source_file kept = *file;
-    if (file->bytes == NULL)
+    const char *ours = config_tree_text(import->in.tree, file->path);
+    if (file->bytes == NULL || strcmp(ours, file->bytes) == 0)
         return kept;
+    if (strcmp(atl_pve_firewall(ours, import->arena), file->bytes) == 0) { /* an export of this cluster */
+        kept.bytes = atl_arena_strdup(import->arena, ours);
+        kept.size = strlen(ours);
+        return kept;
+    }
     const struct atl_fw_arrival arrival = {
         .own = atl_fw_file_read(file->path, file->bytes, file->size, import->arena),
         .has_cluster_switch = is_on_at_source,
