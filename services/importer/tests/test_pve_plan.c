@@ -281,6 +281,28 @@ static void an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not(void 
         assert_has(warnings.items[i], unusable[i]);
 }
 
+static void an_export_keeps_volumes_in_backups_and_interfaces_filtered(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    struct atl_list warnings = {0};
+    (void)state;
+    import_rig_init(&rig, "==> .state/format\n6\n==> firewall/101.fw\n[OPTIONS]\nenable: 1\n"
+                          "==> nodes/n1/lxc/101.conf\nmp0: tank:a,mp=/a\nmp1: tank:b,mp=/b,backup=0\n"
+                          "mp2: /srv,mp=/c\nnet0: name=eth0\nnet1: name=eth1,firewall=0\n"
+                          "==> nodes/n1/lxc/102.conf\nnet0: name=eth0\n");
+    struct importer_source *files = import_rig_source(&rig, "");
+    assert_int_equal(importer_export_files(&rig.tree, files, &warnings, NULL), ATL_OK);
+    static const char *const rows[][2] = {
+        {"nodes/n1/lxc/101.conf", "mp0: tank:a,mp=/a,backup=1\nmp1: tank:b,mp=/b,backup=0\nmp2: /srv,mp=/c\n"
+                                  "net0: name=eth0,firewall=1\nnet1: name=eth1,firewall=0\n"},
+        {"nodes/n1/lxc/102.conf", "net0: name=eth0\n"}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++)
+        assert_has(((const struct importer_source_file *)atl_map_get(&files->files, rows[i][0]))->bytes,
+                   rows[i][1]);
+    assert_int_equal(warnings.count, 1);
+    assert_has(warnings.items[0], "firewall/101.fw");
+}
+
 static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
@@ -496,6 +518,7 @@ int main(void)
         cmocka_unit_test(a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest),
         cmocka_unit_test(a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back),
         cmocka_unit_test(an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not),
+        cmocka_unit_test(an_export_keeps_volumes_in_backups_and_interfaces_filtered),
         cmocka_unit_test(a_newer_copy_updates_a_guest_only_while_it_waits),
         cmocka_unit_test(a_second_plan_completes_an_import_that_stopped_after_any_file),
         cmocka_unit_test(a_move_finds_its_note_under_another_name_of_the_source),

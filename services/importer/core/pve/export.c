@@ -3,10 +3,12 @@
 #include "core/identity/factors.h"
 #include "core/import/document.h"
 #include "core/pve/planner.h"
+#include "pure/firewall_switches.h"
 #include "pure/guest_identity.h"
 #include "pure/json_write.h"
 #include "pure/mount_paths.h"
 #include "pure/pve_limits.h"
+#include "pure/stored_format.h"
 #include "pure/text.h"
 
 struct export_op {
@@ -38,12 +40,41 @@ static void add_server_secrets(const struct config_tree *tree, struct config_doc
     }
 }
 
+static const struct atl_fw_file *read_rules(const struct config_tree *tree, const char *path,
+                                            struct atl_arena *arena)
+{
+    const struct config_file *file = config_tree_get(tree, path);
+    return atl_fw_file_read(path, file != NULL ? (const char *)file->bytes : "",
+                            file != NULL ? file->size : 0, arena);
+}
+
+/* True if the rules at `path` filter without the switches that Proxmox VE needs. */
+static bool filters_alone(const struct config_tree *tree, const char *path, struct atl_arena *arena)
+{
+    if (config_tree_get(tree, path) == NULL)
+        return false;
+    const struct config_file *number = config_tree_get(tree, ATL_STORED_FORMAT_FILE);
+    const uint32_t format =
+        atl_stored_format_read(number != NULL ? number->bytes : NULL, number != NULL ? number->size : 0);
+    const struct atl_fw_file *own = read_rules(tree, path, arena);
+    return atl_fw_stands_alone(own, format) &&
+           atl_fw_filters(read_rules(tree, ATL_FW_CLUSTER_PATH, arena), own, format);
+}
+
 static enum atl_code export_file(const struct config_tree *tree, const struct config_file *file,
                                  struct export_op *op, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct importer_source *files = op->files;
     if (atl_text_ends(file->path, ".fw") && memchr(file->bytes, '\0', file->size) == NULL) {
+        if (filters_alone(tree, file->path, &arena) &&
+            !atl_fw_is_on(read_rules(tree, ATL_FW_CLUSTER_PATH, &arena), "enable"))
+            atl_list_append(op->warnings,
+                            atl_arena_format(files->arena,
+                                             "Proxmox VE applies the rules in %s only after you have turned "
+                                             "on the firewall of its cluster",
+                                             file->path),
+                            files->arena);
         const char *rules =
             atl_pve_firewall(atl_arena_strndup(&arena, (const char *)file->bytes, file->size), &arena);
         return importer_source_add(files, atl_mount_path_from_stored(file->path, &arena), rules,
@@ -59,7 +90,12 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
                                    file->size, err);
 
     if (is_guest)
-        importer_export_guest(doc, op->storages, op->warnings);
+        importer_export_guest(doc, op->storages,
+                              filters_alone(tree,
+                                            atl_arena_format(&arena, "firewall/%" PRIu32 ".fw",
+                                                             config_guest_path(file->path).vmid),
+                                            &arena),
+                              op->warnings);
     else if (strcmp(file->path, "sdn/dns.cfg") == 0)
         add_server_secrets(tree, doc, "dns", "key");
     else

@@ -23,16 +23,33 @@ static void name_other_hardware(struct config_entry *section)
                          atl_arena_format(section->doc->arena, "%d", ATL_HARDWARE_VERSION), "1");
 }
 
-static void convert_values(struct config_entry *section)
+/* Writes out the switches that are on by default in Atoll, and off by default in Proxmox VE. */
+static const char *name_switches(const char *key, const char *value, bool is_filtered,
+                                 struct atl_arena *arena)
+{
+    const char *volume =
+        config_words_have_slot("mp", key) ? config_property_get(value, "* volume", arena) : NULL;
+    const char *name = volume != NULL && volume[0] != '/'                  ? "backup"
+                       : is_filtered && config_words_have_slot("net", key) ? "firewall"
+                                                                           : NULL;
+    return name != NULL && config_property_get(value, name, arena) == NULL
+               ? atl_arena_format(arena, "%s,%s=1", value, name)
+               : value;
+}
+
+static void convert_values(struct config_entry *section, bool is_filtered)
 {
     for (size_t i = section->count; i > 0; i--) {
         if (i > section->count) /* a key had several lines */
             continue;
         struct config_doc_line *line = &section->lines[i - 1];
         const char *value = atl_pve_setting(line->key, line->value, section->doc->arena);
-        if (value == NULL)
+        if (value == NULL) {
             config_entry_set(section, line->key, NULL);
-        else if (value != line->value)
+            continue;
+        }
+        value = name_switches(line->key, value, is_filtered, section->doc->arena);
+        if (value != line->value)
             config_entry_change(section, line, value);
     }
 }
@@ -74,14 +91,14 @@ static void check_snapshot(const struct config_doc *storages, const struct confi
                         storages->arena);
 }
 
-void importer_export_guest(struct config_doc *doc, const struct config_doc *storages,
+void importer_export_guest(struct config_doc *doc, const struct config_doc *storages, bool is_filtered,
                            struct atl_list *warnings)
 {
     for (size_t i = 0; i < doc->count; i++) {
         struct config_entry *section = doc->entries[i];
         if (atl_text_after(section->id, "special:") != NULL)
             continue;
-        convert_values(section);
+        convert_values(section, is_filtered);
         if (strcasecmp(section->id, "PENDING") == 0 || strcmp(section->id, "pve:pending") == 0)
             continue;
         if (config_guest_path(doc->path).type == CONFIG_QEMU)

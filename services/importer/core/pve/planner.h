@@ -188,8 +188,11 @@ void importer_other_files(struct importer_import *import);
 struct config_doc *importer_read_cron(struct importer_import *import,
                                       const struct importer_source_file *file);
 
-/* export_guest.c: converts the file, and appends to `warnings` in the arena of `storages`. */
-void importer_export_guest(struct config_doc *doc, const struct config_doc *storages,
+/*
+ * export_guest.c: converts the file, and appends to `warnings` in the arena of `storages`. With
+ * `is_filtered`, the firewall filters the interfaces that have no switch.
+ */
+void importer_export_guest(struct config_doc *doc, const struct config_doc *storages, bool is_filtered,
                            struct atl_list *warnings);
 
 /* Warns if another VM has the guest's UUID. */
