@@ -457,6 +457,22 @@ class Sites(Case):
         source.send_guest(self.conf, [raw()])
         self.finish(source)
 
+    def test_only_neighbouring_releases_share_a_link(self) -> None:
+        site = PveSite(f"{env.node.network}.{env.node.host_number + 1}", env.folder, self.migrate)
+        self.addCleanup(site.server_close)
+        self.addCleanup(site.shutdown)
+        settings = {"site": "drifts", "addresses": f"{site.server_address[0]!s}:{site.server_port}",
+                    "token": "root@pam!link=0a1b2c3d-0000-4000-8000-000000000009", "fingerprints": site.fingerprint}
+        advice = "release 0.1 of Atoll.*install release 0.2 at the site first"
+        site.atoll_version = "0.1.0"
+        self.assertRaisesRegex(ApiError, advice, env.rest.post, "/sites", **settings)
+        site.atoll_version = env.rest.get(env.path("version"))["repoid"].removeprefix("atoll-")
+        env.rest.post("/sites", **settings)
+        self.addCleanup(env.rest.delete, "/sites/drifts")
+        wait_for_api("the link", 30, lambda: env.rest.get("/sites/drifts")["status"] == "online")
+        site.atoll_version = "0.1.0"
+        self.assertRegex(wait_for_api("the drift", 90, lambda: env.rest.get("/sites/drifts").get("error"), 0.5), advice)
+
     def test_a_guest_moves_in_without_a_backup_store(self) -> None:
         site = PveSite(f"{env.node.network}.{env.node.host_number + 1}", env.folder, self.migrate)
         self.addCleanup(site.server_close)

@@ -30,6 +30,7 @@ class PveSite(http.server.ThreadingHTTPServer):
         self.config: dict[str, Any] = {"memory": 64, "scsi0": "far:vm-7-disk-0,size=4M", "net0": "virtio,bridge=vmbr0"}
         self.status = {"status": "stopped"}
         self.result = ""
+        self.atoll_version = ""  # if it is set, the site claims to run Atoll
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def answer(self, path: str, params: dict[str, str]) -> Any:
@@ -40,6 +41,8 @@ class PveSite(http.server.ThreadingHTTPServer):
             except Exception as error:
                 self.result = repr(error)
             return UPID
+        if self.atoll_version and path in ("/cluster/events", "/nodes/localhost/version"):
+            return {"id": "1", "events": [], "repoid": f"atoll-{self.atoll_version}"}
         return {
             "/version": {"version": "9.1.1", "release": "9.1"},
             "/nodes": [{"node": "far", "status": "online"}],

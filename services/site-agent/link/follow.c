@@ -70,6 +70,9 @@ static enum atl_code begin_full_read(struct follower *follower, struct atl_error
     (void)pthread_mutex_unlock(&link->mutex);
 
     const bool is_atoll = atl_text_is(link->site->type, "atoll");
+    /* A site whose compute-agent is down cannot name its release, and stays online. */
+    if (is_atoll && site_link_check_release(link, err) == ATL_E_STATE)
+        return ATL_E_STATE;
     follower->has_events = is_atoll && site_link_get(link, "/cluster/events?wait=0", &data, NULL) == ATL_OK;
     (void)atl_copy(follower->position, sizeof follower->position, atl_json_text(data, "id"));
     follower->is_stale[SITE_RESOURCES] = follower->is_stale[SITE_TASKS] = true;

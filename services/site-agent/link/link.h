@@ -80,6 +80,8 @@ ATL_MUST_CHECK enum atl_code site_link_get(struct site_link *link, const char *p
 /* Decides about the certificate in the state, without sending the token. Errors: ATL_E_UNAUTHENTICATED. */
 ATL_MUST_CHECK enum atl_code site_link_trust(const struct site_link *link, const struct site_state *state,
                                              struct atl_error *err);
+/* For a site with Atoll. Errors: ATL_E_STATE the releases are no neighbours; ATL_E_UNAVAILABLE no answer. */
+ATL_MUST_CHECK enum atl_code site_link_check_release(struct site_link *link, struct atl_error *err);
 /* Tries the link, and sets the type and the authority of `site`. */
 ATL_MUST_CHECK enum atl_code site_link_probe(struct site_link *link, Atoll__Site__V1__Site *site,
                                              struct atl_arena *arena, struct atl_error *err);

@@ -2,11 +2,13 @@
 #include <string.h>
 
 #include "atoll/site/v1/site.msg.h"
+#include "core/release.h"
 #include "io/random.h"
 #include "link/link.h"
 #include "pure/base64.h"
 #include "pure/site_proof.h"
 #include "pure/url.h"
+#include "service/service.h"
 
 enum { AUTHORITY_MAX_BYTES = 6000 };
 
@@ -75,6 +77,15 @@ static char *read_authority(struct site_link *link, const char *node, struct atl
                                                                : NULL;
 }
 
+enum atl_code site_link_check_release(struct site_link *link, struct atl_error *err)
+{
+    ATL_JSON_AT_EXIT json_object *data = NULL;
+    struct atl_error cause = {0};
+    if (site_link_get(link, "/nodes/localhost/version", &data, &cause) != ATL_OK)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot read the release of the site: %s", cause.text);
+    return site_release_check(atl_version(), atl_json_text(data, "repoid"), err);
+}
+
 enum atl_code site_link_probe(struct site_link *link, Atoll__Site__V1__Site *site, struct atl_arena *arena,
                               struct atl_error *err)
 {
@@ -98,6 +109,8 @@ enum atl_code site_link_probe(struct site_link *link, Atoll__Site__V1__Site *sit
     const enum atl_code code = site_link_get(link, "/cluster/events?wait=0", &data, &first);
     if (code != ATL_OK && code != ATL_E_UNIMPLEMENTED)
         return atl_fail(err, ATL_E_STATE, NULL, "cannot reach site '%s': %s", site->site, first.text);
+    if (code == ATL_OK)
+        ATL_TRY(site_link_check_release(link, err));
 
     pb_site_site_set_type(site, code == ATL_OK ? "atoll" : "pve");
     if (site->key == NULL)

@@ -4,6 +4,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "client/guest.h"
 #include "core/exchange.h"
+#include "core/release.h"
 #include "core/tunnel.h"
 #include "pure/array.h"
 #include "task/wait.h"
@@ -169,12 +170,36 @@ static void only_a_setting_of_the_host_widens_the_token_of_a_move(ATL_UNUSED voi
     }
 }
 
+static void only_neighbouring_releases_share_a_link(ATL_UNUSED void **state)
+{
+    static const struct {
+        const char *own, *repoid, *refusal;
+    } cases[] = {
+        {"0.4.0", "atoll-0.4.7", NULL},
+        {"0.4.0", "atoll-0.3.0", NULL},
+        {"0.9.0", "atoll-0.10.0", NULL},
+        {"1.0.0", "atoll-0.9.0", NULL},
+        {"0.4.0", "atoll-0.2.0", "install release 0.3 at the site first"},
+        {"0.4.0", "atoll-0.7.0", "install release 0.5 on this cluster first"},
+        {"1.1.0", "atoll-0.9.0", "install release 1.0 at the site first"},
+        {"0.4.0", "a7011000", "does not name its release"},
+        {"0.4.0", "atoll-0", "does not name its release"},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        struct atl_error error = {0};
+        assert_int_equal(site_release_check(cases[i].own, cases[i].repoid, &error),
+                         cases[i].refusal != NULL ? ATL_E_STATE : ATL_OK);
+        assert_non_null(strstr(error.text, cases[i].refusal ?: ""));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_site_that_refuses_to_hold_the_request_is_polled),
         cmocka_unit_test(a_device_of_a_newer_site_does_not_vanish),
         cmocka_unit_test(only_a_setting_of_the_host_widens_the_token_of_a_move),
+        cmocka_unit_test(only_neighbouring_releases_share_a_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
