@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""The package's scripts in cases that the lab does not reach: a full disk, a hanging start, old state on a renamed host."""
+"""The package's scripts in cases that the lab does not reach: a full disk, a hanging start, old state on a renamed host.
+Also the refusals of an upgrade, and of a rollback of the system."""
 import contextlib
 import os
 import pathlib
@@ -16,6 +17,14 @@ PACKAGE = pathlib.Path(TOP, "deploy", "package")
 PRELUDE = """mount -t tmpfs none /run; mount -t tmpfs -o size=64k none /var; hostname host.example
 . "$0/functions.sh"
 name() { "$0/node-name" --state-dir "$PWD" "$@"; }
+"""
+SNAPSHOT = pathlib.Path(TOP, "deploy/image/system/usr/sbin/atoll-snapshot")
+MEMBERS = """
+Membership information
+----------------------
+    Nodeid      Votes    Qdevice Name
+         1          1    A,V,NMW 10.77.0.1 (local)
+         0          1            Qdevice
 """
 
 
@@ -72,6 +81,44 @@ class Scripts(unittest.TestCase):
         self.shell(f"{run} remove; mkdir -p var/lib/lxc/c; touch var/lib/lxc/c/config")
         self.assertIn("-P /run/x", self.shell(f"{run} add /run/x"))
         self.assertEqual(settings.read_text(), "a = b\n")
+
+    def test_a_running_cluster_cannot_skip_a_release(self) -> None:
+        def upgrade(version: str, members: str, code: int) -> str:
+            tool = self.folder / "corosync-quorumtool"
+            tool.write_text(f"#!/bin/sh\necho '{members}'\n")
+            tool.chmod(0o755)
+            return self.shell("mkdir -p /var/lib/atoll/config-store; touch /var/lib/atoll/config-store/cluster.conf\n"
+                              f'sh "$0/node/preinst" upgrade {version}', code)
+        both = MEMBERS + "         2          1    A,V,NMW 10.77.0.2"
+        self.assertIn("install release 0.3 on all nodes first", upgrade("0.2.0", both, 1))
+        for version, members in (("0.3.0", both), ("0.2.0", MEMBERS), ("0.1.0", "")):
+            self.assertEqual(upgrade(version, members, 0), "")
+
+    def test_a_container_that_could_not_reboot_refuses_the_upgrade(self) -> None:
+        script = ("mkdir -p /run/atoll/lxc/100 /run/atoll/lxc/101; echo 'hook = atoll-lxc-start' >/run/atoll/lxc/100/config\n"
+                  "echo 'hook = atoll-lxc-start {}' >/run/atoll/lxc/101/config; sh \"$0/node/preinst\" upgrade 0.3.0")
+        self.assertIn("after this upgrade: 101\n", self.shell(script.format("--rate 0"), 1))
+        self.assertEqual(self.shell(script.format("")), "")
+
+    def test_a_rollback_never_gives_a_system_a_newer_configuration(self) -> None:
+        functions = SNAPSHOT.read_text().split('\nif [ "$*" = --help ]')[0]
+        (self.folder / "prepare").write_text(f'{functions}\nstore=config-store\nprepare_configuration . "${{1:-}}"\n')
+        restore, known = self.store / "restore.db", self.folder / "usr/share/atoll/stored-format"
+        self.shell("bash prepare; mkdir -p config-store/backup usr/share/atoll; cd config-store/backup\n"
+                   "for format in 6 7 10; do echo $format >before-format-$format; done; touch before-format-6.new")
+        self.assertIn("add --with-configuration", self.shell("bash prepare", 1))
+        self.assertFalse(restore.exists())
+        self.shell("bash prepare --with-configuration")
+        self.shell("bash prepare", 1)  # the first rollback still waits for the next boot
+        self.assertEqual(restore.read_text(), "6\n")
+        known.write_text("6\n")
+        self.shell("bash prepare --with-configuration")
+        self.assertEqual(restore.read_text(), "7\n")
+        known.write_text("10\n")
+        self.shell("touch config-store/cluster.conf; bash prepare")
+        self.assertFalse(restore.exists())
+        known.unlink()
+        self.assertIn("the cluster has migrated", self.shell("bash prepare --with-configuration", 1))
 
     def test_the_node_keeps_its_first_name(self) -> None:
         self.assertIn("keeps its name 'host'", self.shell("name keep; hostname other; name keep"))
