@@ -36,10 +36,18 @@ static bool submit_step(struct config_service *config, config_store_done_fn *fn,
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct config_ops ops = {.arena = &arena};
-    const char *step = config_migration_plan(config_store_tree(config->store), ATL_STORED_FORMAT, &ops);
+    const struct config_tree *tree = config_store_tree(config->store);
+    const char *step = config_migration_plan(tree, ATL_STORED_FORMAT, &ops);
     if (step == NULL)
         return false;
-    const struct config_txn txn = config_ops_txn(&ops, 0);
+
+    /* Another node may write one of these files meanwhile. The step then fails, and is planned again. */
+    struct config_txn txn = config_ops_txn(&ops, 0);
+    struct config_compare *compares = atl_arena_array(&arena, struct config_compare, txn.op_count);
+    for (size_t i = 0; i < txn.op_count; i++)
+        compares[i] = config_tree_unchanged(tree, txn.ops[i].path);
+    txn.compares = compares;
+    txn.compare_count = txn.op_count;
     atl_log(ATL_NOTICE, "migration", "%s: changing %zu files", step, txn.op_count);
     config_store_txn(config->store, &txn, NULL, fn, user);
     return true;
