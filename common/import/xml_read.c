@@ -96,7 +96,7 @@ enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *are
     atl_assert(parser != NULL);
     parser->_private = &op;
     parser->sax->internalSubset = on_document_type;
-    parser->sax->serror = (xmlStructuredErrorFunc)on_error; /* older versions lack the const */
+    parser->sax->serror = (xmlStructuredErrorFunc)on_error; /* libxml2 before 2.12 lacks the const */
     xmlDoc *document = LIBXML(xmlCtxtReadMemory)(parser, text, (int)strlen(text), NULL, "UTF-8",
                                                  XML_PARSE_NONET | XML_PARSE_IGNORE_ENC);
     const xmlNode *top = op.error.code == ATL_OK ? LIBXML(xmlDocGetRootElement)(document) : NULL;

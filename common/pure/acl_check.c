@@ -166,8 +166,6 @@ struct outcome { /* result of one path's rules for one subject */
 struct atl_subject_memo { /* two per path: for the user, for the token */
     struct outcome exact;
     struct outcome below;
-    struct outcome
-        desktop; /* the user's rule on a desktop, which replaces no other rule; older nodes need it */
     bool known;
 };
 
@@ -246,11 +244,6 @@ static void check_kind(const struct atl_subject *subject, const struct node *nod
             kind == ATL_SUBJECT_GROUP ? in_groups(subject, rule->subject) : strcmp(rule->subject, self) == 0;
         if (!mine)
             continue;
-        if (kind == ATL_SUBJECT_USER && strcmp(rule->role, ATL_DESKTOP_ROLE) == 0 &&
-            atl_text_begins(rule->path, "/vms/")) {
-            add_rule(&memo->desktop, acl->index, i, rule->propagate);
-            continue;
-        }
         add_rule(&exact, acl->index, i, rule->propagate);
         if (rule->propagate)
             add_rule(&below, acl->index, i, true);
@@ -277,17 +270,6 @@ static const struct atl_subject_memo *evaluate_node(struct atl_subject *subject,
     return memo;
 }
 
-/* Only NoAccess on the guest itself cancels the right on a desktop. */
-static void add_desktop(struct outcome *result, const struct atl_subject_memo *memo, bool is_exact)
-{
-    if (!is_exact || !memo->desktop.hit || memo->exact.none)
-        return;
-    if (result->none)
-        *result = memo->desktop;
-    result->granted.privs |= memo->desktop.granted.privs;
-    result->granted.propagate |= memo->desktop.granted.propagate;
-}
-
 static bool has_seat(const struct atl_subject *subject, const char *path)
 {
     size_t count = 0;
@@ -298,7 +280,7 @@ static bool has_seat(const struct atl_subject *subject, const char *path)
     return false;
 }
 
-/* A seat acts like that rule. */
+/* Adds the role of a desktop's user to the other roles. Only NoAccess on the guest itself cancels it. */
 static void add_seat(struct outcome *result, const struct atl_subject *subject, const char *path, bool token)
 {
     if (subject->acl->seat_count == 0 || token || !atl_text_begins(path, "/vms/") || !has_seat(subject, path))
@@ -330,7 +312,6 @@ static struct outcome evaluate_path(struct atl_subject *subject, const char *pat
                 result = *here;
                 result.length = length;
             }
-            add_desktop(&result, memo, length == whole);
         }
         if (length >= whole)
             break;

@@ -1,7 +1,6 @@
 /*
  * The comments at the top of a section of a guest's file hold its notes. Their first line may hold the
- * display name instead. Proxmox VE and earlier versions take that line for a note, so they keep it without a
- * warning.
+ * display name instead. Proxmox VE takes that line for a note, so it keeps it without a warning.
  */
 #ifndef ATL_PURE_GUEST_COMMENTS_H
 #define ATL_PURE_GUEST_COMMENTS_H

@@ -36,7 +36,7 @@ char *atl_guest_identity_from_bytes(const uint8_t random[ATL_GUEST_IDENTITY_BYTE
     return text;
 }
 
-/* Proxmox VE and earlier versions escape the colon when they rewrite the file. */
+/* Proxmox VE escapes the colon when it rewrites the file. */
 static bool parse_identity_line(const char *text, struct identity_line *ret_line)
 {
     text += strspn(text, " \t");

@@ -3,7 +3,7 @@
  *
  *     #atoll-identity: 100 0123456789abcdef0123456789abcdef
  *
- * Proxmox VE and earlier versions take that for a note. The line names the guest's id, so it does not count
+ * Proxmox VE takes that for a note. The line names the guest's id, so it does not count
  * in a copy of the file under another id. The codec skips it, and config-store puts it back into each write.
  * A service that writes another line claims that identity; see atl_guest_identity_choose().
  */

@@ -40,11 +40,6 @@ static const struct {
     {"name: property is missing", ATL_PHRASE_NAME_IS_MISSING, false},
     {"storage '", ATL_PHRASE_NAMES_STORAGE, true},
     {"successfully imported ", ATL_PHRASE_VOLUME_IMPORTED, true},
-    {"the server answers with status 400", ATL_PHRASE_MESSAGE_REJECTED, true},
-    {"the server answers with status 413", ATL_PHRASE_MESSAGE_REJECTED, true},
-    {"the server answers with status 414", ATL_PHRASE_MESSAGE_REJECTED, true},
-    {"the server answers with status 422", ATL_PHRASE_MESSAGE_REJECTED, true},
-    {"the server answers with status 431", ATL_PHRASE_MESSAGE_REJECTED, true},
 };
 
 bool atl_reason_has_phrase(const char *text, enum atl_phrase phrase)

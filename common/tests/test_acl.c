@@ -230,18 +230,6 @@ static void pools_lend_their_members_rights(void **state)
                 R("PVEVMUser"));
 }
 
-static void the_role_on_a_desktop_adds_to_the_others(void **state)
-{
-    (void)state;
-#define DESKTOP U "acl:1:/vms/100:u@pve:PVEDesktopUser:\n"
-    const atl_privs desktop = R("PVEDesktopUser");
-    assert_true(may(DESKTOP "acl:1:/:u@pve:PVEAuditor:\n", "u@pve", NULL, "/vms/100") ==
-                (desktop | R("PVEAuditor")));
-    assert_true(may(DESKTOP "acl:1:/vms:u@pve:NoAccess:\n", "u@pve", NULL, "/vms/100") == desktop);
-    assert_true(may(DESKTOP "acl:1:/vms/100:u@pve:NoAccess:\n", "u@pve", NULL, "/vms/100") == 0);
-    assert_true(may(DESKTOP, "u@pve", NULL, "/vms/101") == 0);
-}
-
 static void no_access_on_a_pool_closes_its_members(void **state)
 {
     (void)state;
@@ -479,7 +467,6 @@ int main(void)
         TEST(paths_inherit_and_the_deepest_wins),
         TEST(own_rules_win_over_those_of_groups),
         TEST(no_access_removes_all_privileges),
-        TEST(the_role_on_a_desktop_adds_to_the_others),
         TEST(no_access_on_a_pool_closes_its_members),
         TEST(pools_lend_their_members_rights),
         TEST(tokens_have_their_own_rights_cut_with_the_users),

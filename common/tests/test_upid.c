@@ -151,8 +151,6 @@ static void texts_without_a_code_have_phrases(void **state)
     assert_true(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_NAMES_STORAGE));
     assert_false(atl_reason_has_phrase("cannot reach storage 'a'", ATL_PHRASE_NAMES_STORAGE));
     assert_false(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_WRONG_TYPE));
-    assert_true(atl_reason_has_phrase("the server answers with status 413", ATL_PHRASE_MESSAGE_REJECTED));
-    assert_false(atl_reason_has_phrase("the server answers with status 503", ATL_PHRASE_MESSAGE_REJECTED));
 }
 
 int main(void)

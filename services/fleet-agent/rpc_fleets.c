@@ -190,11 +190,10 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
         member->record->is_busy = false;
     }
     ATL_TRY(fleet_store_member(call, &fleet, member, err));
-    if (!in->keep || !member->has_right)
-        return ATL_OK;
-    atl_oneshot_warn(call, atl_arena_format(call->arena, "%s loses the right on guest %" PRIu32, before.user,
-                                            before.vmid));
-    return member->has_rule ? fleet_desktop_revoke(call, &before, err) : ATL_OK;
+    if (in->keep && member->has_right)
+        atl_oneshot_warn(call, atl_arena_format(call->arena, "%s loses the right on guest %" PRIu32,
+                                                before.user, before.vmid));
+    return ATL_OK;
 }
 
 ATL_ONESHOT(fleet_v1_Fleets_List) = {.answer = list_fleets};

@@ -240,11 +240,6 @@ class Settings(unittest.TestCase):
         self.assertRaisesRegex(ApiError, f"403.*{path}", helper.post, f"{pool}/assign", member="seat-1", userid="dora@pve")
         rest.put(pool, owner="root@pam")
 
-        # The rule of version 0.2 would outlive the membership.
-        rest.put("/access/acl", path=path, roles="PVEDesktopUser", users="dora@pve")
-        wait_for("the end of the rule", 60, lambda: assert_right(True) or path not in str(rest.get("/access/acl")))
-        assert_right(True)
-
         rest.wait(rest.delete(guest, force=1, **{"for-good": 1, "ignore-owner": 1}), 300)
         self.env.make_ct(vmid, start=False)
         assert_right(False)

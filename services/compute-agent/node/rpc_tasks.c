@@ -77,7 +77,7 @@ static Atoll__Task__V1__Summary *build_summary(const struct atl_task_info *info,
     row->id = atl_arena_strdup(arena, info->parts.id);
     row->user = atl_arena_strdup(arena, info->parts.user);
     row->tokenid = split_token(row->user);
-    pb_task_summary_set_pid(row, info->parts.pid & INT32_MAX); /* tasks of older versions exceed it */
+    pb_task_summary_set_pid(row, info->parts.pid & INT32_MAX); /* the id in a stored task may exceed it */
     pb_task_summary_set_pstart(row, (int64_t)info->parts.pstart);
     pb_task_summary_set_starttime(row, info->parts.start);
     if (info->state == ATL_TASK_STOPPED) {

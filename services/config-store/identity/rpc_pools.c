@@ -195,7 +195,7 @@ static bool create_pool(struct config_edit *edit, const void *input)
     struct atl_pool *pool = atl_acl_add_pool(edit->acl, params->poolid);
     if (params->comment != NULL)
         pool->comment = atl_arena_strdup(arena, params->comment);
-    /* An earlier version may have removed a pool of this id, and left its name. */
+    /* An edit of user.cfg may have removed a pool of this id, and left its name. */
     return config_pool_guard_edit(edit, params->poolid, params->limits, NULL) &&
            set_display_name(edit, params->poolid, params->display_name ?: "") &&
            config_edit_finish_users(edit);

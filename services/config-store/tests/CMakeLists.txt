@@ -10,6 +10,7 @@ atl_unit_test(test_config_corosync test_config_corosync.c LIBS config_store_core
 atl_unit_test(test_config_cluster test_config_cluster.c LIBS config_store_core)
 atl_unit_test(test_config_voter test_config_voter.c LIBS config_store_core)
 atl_unit_test(test_config_backup test_config_backup.c LIBS config_store_core)
+atl_unit_test(test_config_migrations test_config_migrations.c LIBS config_store_core)
 atl_unit_test(test_config_rotation test_config_rotation.c LIBS config_store_core)
 atl_unit_test(test_config_user_text test_config_user_text.c LIBS config_store_core)
 atl_unit_test(test_config_rights test_config_rights.c LIBS config_store_core)

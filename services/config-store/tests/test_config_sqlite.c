@@ -161,35 +161,6 @@ static void a_change_of_a_small_file_writes_two_pages(void **state)
     config_backend_sqlite.close(backend);
 }
 
-static void a_database_of_the_first_layout_is_taken_over(void **state)
-{
-    (void)state;
-    char path[128];
-    (void)snprintf(path, sizeof path, "%s/tree.db", dir);
-    remove_files();
-    sqlite3 *db = NULL;
-    mode_t before = umask(0077);
-    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-    const char *text = "CREATE TABLE file(path TEXT PRIMARY KEY, number INTEGER, bytes BLOB) WITHOUT ROWID;"
-                       "CREATE TABLE request(id BLOB PRIMARY KEY, number INTEGER, at INTEGER) WITHOUT ROWID;"
-                       "CREATE TABLE revision(one INTEGER PRIMARY KEY, epoch INTEGER, number INTEGER);"
-                       "INSERT INTO revision VALUES(1, 3, 12);"
-                       "INSERT INTO file VALUES('a', 11, x'31'), ('b', 12, x'3232');"
-                       "INSERT INTO request VALUES(x'00112233445566778899aabbccddeeff', 12, 100);";
-    assert_int_equal(sqlite3_exec(db, text, NULL, NULL, NULL), SQLITE_OK);
-    assert_int_equal(sqlite3_close(db), SQLITE_OK);
-    (void)umask(before);
-    for (int i = 0; i < 2; i++) {
-        void *backend = open_backend();
-        struct loaded loaded = load(backend);
-        assert_int_equal(loaded.epoch, 3);
-        assert_int_equal(loaded.number, 12);
-        assert_string_equal(loaded.text, "a@11=1;b@12=22;");
-        assert_int_equal(loaded.requests, 1);
-        config_backend_sqlite.close(backend);
-    }
-}
-
 static void the_files_are_for_the_owner_alone(void **state)
 {
     (void)state;
@@ -233,7 +204,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(committed_data_is_loaded_again),
         cmocka_unit_test(a_change_of_a_small_file_writes_two_pages),
-        cmocka_unit_test(a_database_of_the_first_layout_is_taken_over),
         cmocka_unit_test(the_files_are_for_the_owner_alone),
         cmocka_unit_test(two_cannot_hold_it),
         cmocka_unit_test(a_folder_that_is_not_there_is_an_error),

@@ -85,15 +85,13 @@ static void it_acts_only_as_the_owner_of_a_fleet(ATL_UNUSED void **state)
     assert_int_equal(list_users(NULL, NULL), ATL_E_DENIED);
 }
 
-static void root_only_observes_and_takes_desktops_away(ATL_UNUSED void **state)
+static void root_only_observes(ATL_UNUSED void **state)
 {
     assert_atl_ok(pass(&atl_rpc_cluster_v1_Cluster_ListResources,
                        &pb_cluster_list_resources_request_new(&f.arena)->base, as_root, NULL),
                   &err);
     assert_int_equal(change_right_as_root("/vms/100", "PVEDesktopUser", false), ATL_E_DENIED);
-    assert_int_equal(change_right_as_root("/vms/100", "NoAccess", true), ATL_E_DENIED);
-    assert_int_equal(change_right_as_root("/", "PVEDesktopUser", true), ATL_E_DENIED);
-    assert_atl_ok(change_right_as_root("/vms/100", "PVEDesktopUser", true), &err);
+    assert_int_equal(change_right_as_root("/vms/100", "PVEDesktopUser", true), ATL_E_DENIED);
 }
 
 static void it_gets_no_assertion_and_cannot_borrow_one(ATL_UNUSED void **state)
@@ -142,7 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_acts_only_as_the_owner_of_a_fleet),
-        cmocka_unit_test(root_only_observes_and_takes_desktops_away),
+        cmocka_unit_test(root_only_observes),
         cmocka_unit_test(it_gets_no_assertion_and_cannot_borrow_one),
         cmocka_unit_test(it_cannot_name_another_owner),
         cmocka_unit_test(it_reaches_no_foreign_file),

@@ -41,7 +41,7 @@ static enum atl_code pass_call(struct config_service *config, struct atl_request
     struct config_worker_facts facts;
     if (!config_worker_facts_of(config, request, &facts))
         return atl_fail(err, ATL_E_DENIED, NULL, "only a worker may call");
-    if (config_worker_check_call(&facts, in, rpc, input, err) != ATL_OK) {
+    if (config_worker_check_call(&facts, in, rpc, err) != ATL_OK) {
         atl_log(ATL_WARNING, "worker-refused", "%s",
                 err->text); /* the worker may take the refusal for silence */
         return err->code;

@@ -10,9 +10,8 @@
 #include "pure/owner.h"
 #include "pure/revision.h"
 
-#define FLEET_FILE         "fleets.cfg"
-#define FLEET_FOLDER       ".state/fleet/"
-#define FLEET_DESKTOP_ROLE ATL_DESKTOP_ROLE
+#define FLEET_FILE   "fleets.cfg"
+#define FLEET_FOLDER ".state/fleet/"
 
 enum {
     FLEET_FAILURES_MAX = 3,
@@ -55,8 +54,7 @@ struct fleet_member {
     Atoll__Fleet__V1__Record *record;
     struct atl_revision revision; /* of its file; zero: it has none yet */
     struct fleet_guest guest;
-    bool has_rule;  /* user.cfg gives its user the role on the guest, as older nodes need it */
-    bool has_right; /* by that rule, or by the seat and the group */
+    bool has_right; /* its user has the seat, and is in the group */
     bool has_lost_job;
 
     /* The results of a decision. */
@@ -244,12 +242,11 @@ bool fleet_is_personal(const struct fleet *fleet, const Atoll__Fleet__V1__Record
 bool fleet_keeps_in_bin(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record);
 /* Notes that the user may have reached the desktop. */
 void fleet_note_use(const struct fleet *fleet, Atoll__Fleet__V1__Record *record);
-/* Sets has_rule and has_right from the record and the observed guest. */
+/* Sets has_right from the record and the observed guest. */
 void fleet_judge_right(const struct fleet *fleet, const struct atl_acl *acl, struct fleet_member *member);
-enum fleet_upkeep { FLEET_RIGHT_STAYS, FLEET_GIVE_SEAT, FLEET_DROP_RULE, FLEET_VACATE_SEAT };
-/* Chooses the next step that turns a rule into a seat, or that ends a right which the checks do not end. */
-enum fleet_upkeep fleet_choose_upkeep(const struct fleet *fleet, const struct atl_acl *acl,
-                                      const struct fleet_member *member);
+/* True if the seat must be vacated, so that a later user of that name does not get the desktop. */
+bool fleet_has_lost_user(const struct fleet *fleet, const struct atl_acl *acl,
+                         const Atoll__Fleet__V1__Record *record);
 /* True if the user is in the group of the pool. */
 bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fleet *settings,
                           const char *user);

@@ -85,7 +85,8 @@ struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *na
     return NULL;
 }
 
-/* The mark also counts later, because a backup from before the identities may return. */
+/* The mark still counts after the adoption, because a guest may return from a backup that has only the mark.
+ */
 bool fleet_recognize_guest(const Atoll__Fleet__V1__Record *record, const char *text,
                            struct fleet_guest *guest, struct atl_arena *arena)
 {

@@ -74,7 +74,7 @@ static void review_desktop(struct fleet *fleet, struct fleet_member *member)
 {
     Atoll__Fleet__V1__Record *record = member->record;
     const struct fleet_guest *guest = &member->guest;
-    /* Version 0.2 did not store the mode of a desktop. */
+    /* A used desktop becomes personal with its pool, and stays so if the pool's mode changes again. */
     if (fleet_is_personal(fleet, record) && !record->is_personal && touch(fleet, member))
         fleet_note_use(fleet, record);
     if (record->phase != FLEET_READY || record->is_base || fleet_is_personal(fleet, record))

@@ -1,7 +1,6 @@
 /* Gives the members of a desktop pool to users. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/array.h"
 #include "pure/fnv.h"
 #include "pure/guest_identity.h"
 #include "pure/ip.h"
@@ -38,16 +37,6 @@ bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fle
     return group != NULL && atl_list_has(&group->members, user);
 }
 
-static bool has_desktop_rule(const struct atl_acl *acl, const Atoll__Fleet__V1__Record *record,
-                             struct atl_arena *arena)
-{
-    const struct atl_rule rule = {.path = atl_arena_format(arena, "/vms/%" PRIu32, record->vmid),
-                                  .subject = record->user,
-                                  .role = FLEET_DESKTOP_ROLE};
-    const size_t found = ATL_SEEK(at, acl->rule_count, atl_rule_compare(&acl->rules[at], &rule) < 0);
-    return found < acl->rule_count && atl_rule_compare(&acl->rules[found], &rule) == 0;
-}
-
 /* It follows common/pure/seats.c. Without a group, that gives no right, but the pool keeps the desktops. */
 void fleet_judge_right(const struct fleet *fleet, const struct atl_acl *acl, struct fleet_member *member)
 {
@@ -58,44 +47,21 @@ void fleet_judge_right(const struct fleet *fleet, const struct atl_acl *acl, str
                            atl_guest_identity_compare(guest->identity, record->identity) == ATL_GUEST_OTHER);
     if (record->user == NULL || (record->has_seat && is_other))
         return;
-    member->has_rule = has_desktop_rule(acl, record, fleet->arena);
+    /* The migration of the tree decides a right that has no `has_seat` yet. Until then, the desktop stays. */
     if (!record->has_seat)
-        member->has_right = member->has_rule;
+        member->has_right = record->is_granted && !record->has_has_seat;
     else if (record->phase == FLEET_READY)
         member->has_right =
             fleet->settings->group == NULL || fleet_desktop_admits(acl, fleet->settings, record->user);
 }
 
-/* A later user of that name must not get the desktop. Without the group, user.cfg may only be damaged. */
-static bool has_lost_user(const struct fleet *fleet, const struct atl_acl *acl,
-                          const Atoll__Fleet__V1__Record *record)
+/* Without the group, user.cfg may only be damaged. */
+bool fleet_has_lost_user(const struct fleet *fleet, const struct atl_acl *acl,
+                         const Atoll__Fleet__V1__Record *record)
 {
-    return record->user != NULL && atl_acl_group(acl, fleet->settings->group ?: "") != NULL &&
+    return record->has_seat && record->user != NULL &&
+           atl_acl_group(acl, fleet->settings->group ?: "") != NULL &&
            atl_acl_user(acl, record->user) == NULL && !atl_text_is(record->user, "root@pam");
-}
-
-enum fleet_upkeep fleet_choose_upkeep(const struct fleet *fleet, const struct atl_acl *acl,
-                                      const struct fleet_member *member)
-{
-    const Atoll__Fleet__V1__Record *record = member->record;
-    const struct fleet_guest *guest = &member->guest;
-    if (record->has_seat && member->has_rule)
-        return FLEET_DROP_RULE;
-    if (record->has_seat)
-        return has_lost_user(fleet, acl, record) ? FLEET_VACATE_SEAT : FLEET_RIGHT_STAYS;
-    if (!member->has_rule)
-        return FLEET_RIGHT_STAYS;
-
-    /* A rule goes with its guest, so it also vouches for one that has lost the mark in its notes. */
-    if (record->is_granted && record->phase == FLEET_READY && fleet->settings->group != NULL &&
-        guest->identity != NULL &&
-        atl_guest_identity_compare(guest->identity, record->identity) != ATL_GUEST_OTHER)
-        return FLEET_GIVE_SEAT;
-    const bool has_left =
-        fleet->settings->group != NULL && !fleet_desktop_admits(acl, fleet->settings, record->user);
-    return has_left || (record->phase == FLEET_REMOVING && guest->presence == FLEET_PRESENT)
-               ? FLEET_DROP_RULE
-               : FLEET_RIGHT_STAYS;
 }
 
 bool fleet_is_abandoned(const struct fleet_member *member)

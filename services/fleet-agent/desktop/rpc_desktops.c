@@ -143,28 +143,6 @@ static enum atl_code store_claim(const struct seat *seat, struct atl_error *err)
     return atl_oneshot_commit(seat->inventory.call, &txn, err);
 }
 
-/* The user gets the rule only on the recorded guest, and loses it again if the member has gone meanwhile. */
-static enum atl_code hand_over_by_rule(const struct seat *seat, struct atl_error *err)
-{
-    struct atl_oneshot *call = seat->inventory.call;
-    struct fleet_member *member = seat->member;
-    const struct fleet_api owner = fleet_api_of_owner(call, seat->fleet.settings);
-    const Atoll__Fleet__V1__Record *claimed = member->record;
-    /* The rule goes with a deleted guest, so this one has only lost its mark, or was restored over. */
-    if (claimed->is_granted && member->has_right && member->guest.presence == FLEET_FOREIGN)
-        member->guest.presence = FLEET_PRESENT;
-    if (claimed->is_granted || member->guest.presence != FLEET_PRESENT)
-        return ATL_OK;
-
-    ATL_TRY(fleet_desktop_grant(owner, claimed, err));
-    const enum atl_code code = fleet_reread_member(call, seat->fleet.settings->fleet, member, err);
-    if (code == ATL_E_ABSENT || !fleet_is_alive(member))
-        return fleet_desktop_revoke(call, claimed, err);
-    ATL_TRY(code);
-    member->record->is_granted = true;
-    return fleet_store_member(call, &seat->fleet, member, err);
-}
-
 /* A seat counts only on the guest with the recorded identity, so the claim can give it at once. */
 static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
 {
@@ -175,10 +153,9 @@ static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
         record->is_granted = member->is_changed = true;
     }
     ATL_TRY(store_claim(seat, err));
-    if (!record->has_data)
-        return ATL_OK;
-    fleet_guest_observe(seat->inventory.call, record, &member->guest, NULL);
-    return record->has_seat ? ATL_OK : hand_over_by_rule(seat, err);
+    if (record->has_data)
+        fleet_guest_observe(seat->inventory.call, record, &member->guest, NULL);
+    return ATL_OK;
 }
 
 /* Starts or resumes the guest, unless a task does so already. */

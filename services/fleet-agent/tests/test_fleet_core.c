@@ -132,10 +132,9 @@ static void a_control_node_goes_only_after_its_successor_on_that_host(ATL_UNUSED
     assert_true(fleet_is_settled(&fleet));
 }
 
-static void a_rule_becomes_a_seat_only_on_a_guest_with_its_identity(ATL_UNUSED void **state)
+static void a_desktop_is_abandoned_only_when_its_seat_is_vacated(ATL_UNUSED void **state)
 {
-    static const char users[] =
-        "user:ann@pve:1:0:::\ngroup:staff:ann@pve::\nacl:1:/vms/101:ann@pve:PVEDesktopUser:\n";
+    static const char users[] = "user:ann@pve:1:0:::\ngroup:staff:ann@pve::\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_acl *acl = atl_acl_parse(users, strlen(users), &arena, NULL);
     struct fleet fleet = {.arena = &arena,
@@ -147,19 +146,16 @@ static void a_rule_becomes_a_seat_only_on_a_guest_with_its_identity(ATL_UNUSED v
     member->record->is_granted = true;
     member->guest.presence = FLEET_PRESENT;
     fleet_judge_right(&fleet, acl, member);
-    assert_true(member->has_right);
-    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_RIGHT_STAYS); /* beside an older node */
-    member->guest.identity = "one";
-    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_GIVE_SEAT);
-    pb_fleet_record_set_identity(member->record, "another");
-    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_RIGHT_STAYS);
-    member->record->has_seat = true;
-    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_DROP_RULE);
-    member->has_rule = false;
-    assert_int_equal(fleet_choose_upkeep(&fleet, atl_acl_parse("", 0, &arena, NULL), member),
-                     FLEET_RIGHT_STAYS);
+    assert_false(fleet_is_abandoned(member)); /* the migration has not decided yet */
+    pb_fleet_record_set_has_seat(member->record, false);
+    fleet_judge_right(&fleet, acl, member);
+    assert_true(fleet_is_abandoned(member));
+
+    pb_fleet_record_set_has_seat(member->record, true);
+    assert_false(fleet_has_lost_user(&fleet, acl, member->record));
+    assert_false(fleet_has_lost_user(&fleet, atl_acl_parse("", 0, &arena, NULL), member->record));
     acl = atl_acl_parse("group:staff:::\n", strlen("group:staff:::\n"), &arena, NULL);
-    assert_int_equal(fleet_choose_upkeep(&fleet, acl, member), FLEET_VACATE_SEAT);
+    assert_true(fleet_has_lost_user(&fleet, acl, member->record));
 }
 
 static void the_healthy_time_begins_again_after_a_failed_check(ATL_UNUSED void **state)
@@ -220,7 +216,7 @@ int main(void)
         cmocka_unit_test(a_guest_cannot_add_lines_to_an_rdp_file),
         cmocka_unit_test(no_old_member_goes_while_a_new_one_is_stopped),
         cmocka_unit_test(a_control_node_goes_only_after_its_successor_on_that_host),
-        cmocka_unit_test(a_rule_becomes_a_seat_only_on_a_guest_with_its_identity),
+        cmocka_unit_test(a_desktop_is_abandoned_only_when_its_seat_is_vacated),
         cmocka_unit_test(the_healthy_time_begins_again_after_a_failed_check),
         cmocka_unit_test(only_a_socket_that_listens_for_others_counts),
         cmocka_unit_test(backups_expire_only_for_a_deleted_throwaway),

@@ -12,7 +12,6 @@
 #include "core/template.h"
 #include "pure/backoff.h"
 #include "pure/lines.h"
-#include "pure/reason.h"
 #include "pure/text.h"
 
 enum {
@@ -316,7 +315,7 @@ bool node_was_rejected(const Atoll__Notification__V1__Queued *queued,
     for (size_t i = 0; i < queued->n_rejected_by; i++)
         if (atl_text_is(delivery->target, queued->rejected_by[i]))
             return true;
-    return delivery->error != NULL && atl_reason_has_phrase(delivery->error, ATL_PHRASE_MESSAGE_REJECTED);
+    return false;
 }
 
 bool node_is_delivery_due(const Atoll__Notification__V1__Delivery *delivery, int64_t now)

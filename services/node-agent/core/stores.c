@@ -18,7 +18,7 @@ struct store_job {
     int64_t changed;
 };
 
-/* Returns the result of the last ended run, or NULL if it was OK. An older record has only the status. */
+/* Returns the result of the last ended run, or NULL if it was OK. Without `failure`, the status tells it. */
 static const char *find_failure(const struct store_job *job)
 {
     if (job->failure != NULL || job->status == NULL || atl_text_is(job->status, "running"))

@@ -23,10 +23,6 @@ static void a_rejection_counts_for_its_target_until_the_next_attempt(void **stat
     assert_int_equal(queued.n_rejected_by, 2);
     node_record_rejection(&queued, "a", false, &arena);
     assert_false(node_was_rejected(&queued, &delivery));
-
-    /* An older version has left only its error. */
-    pb_notification_delivery_set_error(&delivery, "the server answers with status 413");
-    assert_true(node_was_rejected(&queued, &delivery));
 }
 
 static void a_matcher_that_cannot_match_has_a_flaw(void **state)

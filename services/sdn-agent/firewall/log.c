@@ -228,7 +228,7 @@ void sdn_fw_log_note_revision(const struct sdn *sdn)
                         NULL);
 }
 
-/* An earlier release has noted none. */
+/* Returns the noted revision, or the present one if none is noted. */
 static struct atl_revision read_revision(const struct sdn *sdn)
 {
     ATL_FREE_AT_EXIT char *text = sdn_read_file(sdn->state_folder, REVISION_FILE);

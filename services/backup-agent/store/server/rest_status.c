@@ -19,7 +19,7 @@ static bool audits_store(const Atoll__Datastore__V1__AdmittedStore *admitted)
     return (backup_rights_on(admitted, "") & BACKUP_RIGHT_LIST) != 0;
 }
 
-/* Before the first collection, and in the file of an older release, the missing figures are 0. */
+/* Returns the figures of the last collection. A missing figure is 0. */
 static struct json_object *read_gc_status(const struct backup_store *store)
 {
     static const char *const figures[] = {"index-file-count", "index-data-bytes", "disk-chunks", "disk-bytes",

@@ -13,7 +13,7 @@ enum atl_code compute_vm_check_template(struct compute_op *op, struct atl_error 
     if (worker->spec->disk != NULL && compute_disk_find(config, worker->spec->disk, &worker->arena) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "disk", ATL_CODED("no-such-disk", "disk '%s' does not exist"),
                         worker->spec->disk);
-    config->has_template_ = config->template_ = true; /* the repair of an earlier release does not set it */
+    config->has_template_ = config->template_ = true; /* it is stored before any volume becomes a base */
     return ATL_OK;
 }
 

@@ -20,7 +20,7 @@ enum atl_code config_witness_conf_read(const char *text, struct config_witness_c
                  config_line_value(text, "phase", phase, sizeof phase) &&
                  config_line_value(text, "gateways", conf.gateways, sizeof conf.gateways) &&
                  atl_uint_from_text(generation, &conf.generation);
-    /* optional: old files lack it */
+    /* This line is optional. */
     (void)config_line_value(text, "word", conf.token_id, sizeof conf.token_id);
     for (enum config_rotation_phase i = CONFIG_ROTATION_SPREAD; i < CONFIG_ROTATION_PHASES; i++)
         if (strcmp(phase, config_rotation_phase_to_text(i)) == 0)

@@ -15,6 +15,8 @@ static const struct {
     {6, "switches of the firewall", config_migrate_firewall_switches},
     {6, "routes between zones", config_migrate_zone_routes},
     {6, "exemptions of guests", config_migrate_exemptions},
+    {6, "members of fleets", config_migrate_fleets}, /* needs the identities */
+    {6, "histories of recovery plans", config_migrate_plan_histories},
 };
 
 uint32_t config_format_of(const struct config_tree *tree)

@@ -42,5 +42,7 @@ config_migration_fn config_migrate_realms;
 config_migration_fn config_migrate_firewall_switches;
 config_migration_fn config_migrate_zone_routes;
 config_migration_fn config_migrate_exemptions; /* it needs the identities */
+config_migration_fn config_migrate_fleets;
+config_migration_fn config_migrate_plan_histories;
 
 #endif

@@ -58,7 +58,7 @@ static struct config_task_row *read_upid(const char *upid)
     task->owner = atl_strdup(parts[7]);
     task->row.user = atl_strndup(parts[7], token != NULL ? (size_t)(token - parts[7] - 1) : strlen(parts[7]));
     task->row.tokenid = token != NULL ? atl_strdup(token) : NULL;
-    pb_cluster_tasks_row_set_pid(&task->row, pid & INT32_MAX); /* tasks of older versions exceed it */
+    pb_cluster_tasks_row_set_pid(&task->row, pid & INT32_MAX); /* the id in a stored task may exceed it */
     pb_cluster_tasks_row_set_pstart(&task->row, pstart);
     pb_cluster_tasks_row_set_starttime(&task->row, start);
     return task;

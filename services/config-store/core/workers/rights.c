@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "atoll/access/v1/access.atl.h"
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "pure/collection.h"
 #include "pure/owner.h"
@@ -42,17 +41,8 @@ static bool names_method(const char *const *names, const struct atl_rpc *rpc)
     return false;
 }
 
-/* The owner of a pool may have lost the right to change permissions, and the user must still lose the
- * desktop. */
-static bool takes_desktop_away(const struct atl_rpc *rpc, const ProtobufCMessage *input)
-{
-    const Atoll__Access__V1__UpdateAclRequest *request = (const void *)input;
-    return rpc == &atl_rpc_access_v1_Access_UpdateAcl && request->has_delete_ && request->delete_ &&
-           atl_text_is(request->roles, ATL_DESKTOP_ROLE) && atl_text_begins(request->path, "/vms/");
-}
-
 static bool may_call(const struct config_worker_facts *facts, const Atoll__Store__V1__WorkerCall *call,
-                     const struct atl_rpc *rpc, const ProtobufCMessage *input)
+                     const struct atl_rpc *rpc)
 {
     const struct atl_worker *worker = facts->worker;
     if (call->user == NULL && !call->as_root)
@@ -60,7 +50,7 @@ static bool may_call(const struct config_worker_facts *facts, const Atoll__Store
     if (rpc->perm == NULL) /* the method would ignore the user, and see only the name of config-store */
         return false;
     if (call->user == NULL)
-        return names_method(worker->as_root, rpc) || (worker->keeps_fleets && takes_desktop_away(rpc, input));
+        return names_method(worker->as_root, rpc);
     if (caller_may_act_as(facts, call->user))
         return true;
     const struct atl_list owners = list_owners(facts->fleets, facts->fleets_size, facts->arena);
@@ -69,9 +59,9 @@ static bool may_call(const struct config_worker_facts *facts, const Atoll__Store
 
 enum atl_code config_worker_check_call(const struct config_worker_facts *facts,
                                        const Atoll__Store__V1__WorkerCall *call, const struct atl_rpc *rpc,
-                                       const ProtobufCMessage *input, struct atl_error *err)
+                                       struct atl_error *err)
 {
-    if (may_call(facts, call, rpc, input))
+    if (may_call(facts, call, rpc))
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL, "%s may not call %s as %s", facts->worker->name, rpc->name,
                     call->user ?: (call->as_root ? "root@pam" : facts->worker->server));

@@ -58,15 +58,6 @@ static const char *const schema[] = {
     "INSERT OR IGNORE INTO revision(one, epoch, number) VALUES(1, 1, 0)",
 };
 
-/* Migrates the tables of the first schema atomically. */
-static const char *const move_old =
-    "BEGIN IMMEDIATE;"
-    "INSERT INTO tree(path, number, bytes) SELECT path, number, bytes FROM file;"
-    "INSERT OR REPLACE INTO done(number, at, id) SELECT number, at, id FROM request;"
-    "DROP TABLE file;"
-    "DROP TABLE request;"
-    "COMMIT";
-
 struct backend {
     sqlite3 *db;
     sqlite3_stmt *statements[STATEMENTS];
@@ -104,10 +95,6 @@ static enum atl_code prepare_database(struct backend *backend, const struct conf
         return fail_sqlite(backend, "opening", err);
     if (options->unsafe && !execute_sql(backend, "PRAGMA synchronous=OFF"))
         return fail_sqlite(backend, "opening", err);
-    bool old = sqlite3_table_column_metadata(backend->db, NULL, "file", NULL, NULL, NULL, NULL, NULL, NULL) ==
-               SQLITE_OK;
-    if (old && !execute_sql(backend, move_old))
-        return fail_sqlite(backend, "upgrading its tables", err);
     for (size_t i = 0; i < STATEMENTS; i++)
         if (sqlite3_prepare_v3(backend->db, texts[i], -1, SQLITE_PREPARE_PERSISTENT, &backend->statements[i],
                                NULL) != SQLITE_OK)

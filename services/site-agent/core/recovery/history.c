@@ -167,15 +167,6 @@ static void record_copies(Atoll__Recovery__V1__State *state, const struct site_m
     }
 }
 
-/* An earlier release has kept only the members. */
-static void begin_history(Atoll__Recovery__V1__State *state, struct atl_arena *arena)
-{
-    size_t capacity = 0;
-    for (size_t i = 0; i < state->n_members; i++)
-        if (state->members[i]->type[0] != '\0')
-            pb_recovery_state_add_history(state, arena, &capacity, copy_record(state->members[i], arena));
-}
-
 struct member_choice {
     const Atoll__Recovery__V1__Plan *plan;
     struct site_members known;
@@ -265,8 +256,6 @@ bool site_history_refresh(Atoll__Recovery__V1__State *state, const Atoll__Recove
 {
     struct member_choice choice = {
         plan, {.items = state->members, .count = state->n_members}, .arena = arena};
-    if (state->n_history == 0)
-        begin_history(state, arena);
     record_copies(state, &choice.known);
     const struct site_members seen = select_seen(&choice, state, &sight->guests);
     const bool is_current = sight->has_answered && seen.count > 0;
