@@ -8,7 +8,8 @@ NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component
 # They assert no time. The longest ones come first, because two run at once.
 GATE_TESTS = ("gate.cluster", "gate.life", "gate.node", "gate.reach", "gate.recording", "docs.words", "sim.scenarios",
               "component.bad_input", "gate.storage", "component.access", "component.rights", "component.gateway_power",
-              "api.gateway_static", "component.contain", "component.confine", "component.licences")
+              "api.gateway_static", "component.contain", "component.confine", "component.licences",
+              "component.stored_states")
 LAB_LEVELS = ("debian13", "lab")
 # Seconds for each step of the gate, on a new machine with two cores at 2 GHz.
 GATE_BUDGET_S = {"packages": 120, "builds": 270, "checks": 90, "unit": 90, "nodes": 330}
@@ -282,11 +283,10 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.config_fs": MOUNT,
     "testbed.stranded": (CONFIG + "cluster/", CLUSTER_CORE + "stranded."),
     "testbed.testbed": ("tests/support/", "deploy/node/"),
-    "testbed.released": ("proto/", "common/bus/", "common/service/", COMPUTE + "migration/"),
-    "testbed.released_bin": ("common/pure/bin.", STORAGE + "drivers/kept."),
-    "testbed.released_production": ("tests/formats/", "common/bus/", CONFIG + "tree/"),
-    "testbed.released_sites": ("tests/formats/", "common/bus/", "services/fleet-agent/core/", "services/site-agent/core/",
-                               "common/ha/"),
+    "testbed.released": ("proto/", "common/bus/", "common/service/", COMPUTE + "migration/", CONFIG + "tree/",
+                         CONFIG + "core/migrations/", CONFIG + "cluster/format.", "services/fleet-agent/core/",
+                         "services/site-agent/core/", "common/ha/"),
+    "testbed.released_joins": (CONFIG + "cluster/join/", CONFIG + "cluster/format."),
     "testbed.upgrade": ("proto/", "tools/contract/"),
     "testbed.keys": (CLUSTER_CORE + "backup.", CLUSTER_CORE + "joining.", CLUSTER_CORE + "revoked.", CONFIG + "cluster/start.c",
                      CONFIG + "cluster/rpc_leave.c", CONFIG + "core/tree/backup_keys.", CONFIG + "core/migrations/",

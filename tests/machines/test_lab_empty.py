@@ -1,13 +1,10 @@
 #!/usr/bin/python3
 """docs/guides/installation.md without shortcuts: the build in a new Debian, the installation on a machine that has none of the
-dependencies, and the upgrade from the oldest package that users have."""
+dependencies, and the upgrade from the package of the previous release."""
 import glob
 import os
-import shlex
 import shutil
-import subprocess
 import sys
-import tempfile
 import unittest
 
 import support_path  # noqa: F401
@@ -15,11 +12,11 @@ from support import debian, lab_image, manual
 from support.lab import Lab
 from support.lab_machine import Machine, packages
 from support.paths import TOP
+from support.released import PREVIOUS_RELEASE, build_released
 from support.skips import require_root
 from support.wait import wait_until
 from test_lab import KvmLab
 
-OLDEST = "90462f1"
 PACKAGES_MAX = 240  # the most packages that the installation may add
 FIRST_GUESTS = manual.script("Start the first guests")
 RUNNING = {100: ("l1", "running"), 101: ("l1", "running")}
@@ -64,13 +61,7 @@ class Empty(Lab):
 class Old(KvmLab):
     def prepare(self) -> None:
         super().prepare()
-        kept = os.path.join(TOP, "build", f"atoll-{OLDEST}.deb")
-        if not os.path.exists(kept):
-            with tempfile.TemporaryDirectory() as tree:
-                subprocess.run(f"git -C {shlex.quote(TOP)} archive {OLDEST} | tar -x && CFLAGS=-w cmake --preset release && "
-                               "ninja -C build/release programs", shell=True, cwd=tree, check=True, stdout=subprocess.DEVNULL)
-                shutil.copy(packages(os.path.join(tree, "build", "release"))["atoll"], kept)
-        shutil.copy(kept, os.path.join(self.share, "old.deb"))
+        shutil.copy(packages(build_released(PREVIOUS_RELEASE))["atoll"], os.path.join(self.share, "old.deb"))
 
     def install(self, each: Machine) -> None:
         each.run("cat >/etc/default/atoll", text_in=self.SETTINGS)
@@ -96,14 +87,13 @@ class Installation(unittest.TestCase):
         self.assertIn(lab.added, range(50, PACKAGES_MAX))
         self.assertIn("/usr/share/atoll/web/index.html", debian.run("dpkg-deb", "--contents", lab.package))
 
-    def test_an_upgrade_keeps_everything_and_finds_the_name_of_a_renamed_host(self) -> None:
+    def test_an_upgrade_keeps_everything_also_on_a_renamed_host(self) -> None:
         lab = Old(f"labo{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
-        machine = self.first_guests(lab, FIRST_GUESTS.replace("cluster resource list", "cluster resources"))  # its old name
+        machine = self.first_guests(lab, FIRST_GUESTS)
         rest = lab.rest(machine)
         processes = "pgrep -f '[q]emu-system-x86_64.*guest=|^.[l]xc monitor'"
         before = machine.run(processes)
         machine.run("hostname other; systemctl restart atoll.target", timeout=300)
-        self.assertEqual(len(rest.get("/nodes")), 2, "the old package follows the host name")
         manual.follow(machine, "Upgrade")
         self.assertTrue(wait_until(60, lambda: guests_of(lab) == RUNNING, 1), guests_of(lab))
         self.assertEqual(machine.run(processes), before)

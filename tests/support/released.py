@@ -6,13 +6,15 @@ from .commands import run
 from .paths import TOP
 from .rest import Rest
 
+PREVIOUS_RELEASE, PREVIOUS_FORMAT = "b9c93f43", 5  # release 0.3
+
 
 def build_released(commit: str) -> str:
     """Returns the folder of its release build."""
     Rest.checks_answers = False  # the old release fails some checks
     source = os.path.join(TOP, "build", f"released-{commit}")
     with open(f"{source}.lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # two tests share the build
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several tests share the build
         return build_in(source, commit)
 
 
