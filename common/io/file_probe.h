@@ -9,8 +9,8 @@
 
 /*
  * Reads the first byte of a file in a child process. Errors: ATL_E_ABSENT the file cannot be read;
- * ATL_E_DEADLINE; ATL_E_IO there is no child. A child that hangs is killed and left behind, so use this only
- * in a short-lived program.
+ * ATL_E_DEADLINE; ATL_E_IO the child process could not be started. The function kills a child that hangs and
+ * does not wait for it, so use the function only in a short-lived program.
  */
 ATL_MUST_CHECK enum atl_code atl_file_probe_wait(const char *path, atl_ns timeout);
 

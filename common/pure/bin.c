@@ -387,8 +387,8 @@ static void note_late_space(struct atl_bin_trend *trend, struct atl_bin_space sp
 }
 
 /*
- * Only writes that last for two readings count, so one allocation is no rate. The writes before a new entry
- * do not count either, because they may be those of the restore that has made the entry.
+ * Counts growth only if it lasts for two readings, so that a single allocation does not count as a rate.
+ * Growth before a new entry is ignored too, because it may come from the restore that has made the entry.
  */
 uint64_t atl_bin_watch(struct atl_bin_trend *trend, struct atl_bin_space space, int64_t at_ms)
 {

@@ -173,9 +173,9 @@ Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl
                                       const char *id, struct atl_arena *arena);
 
 /*
- * Returns the entry that goes first when the place needs space, or NULL: one whose removal has begun, the
- * oldest that gives way, or else the oldest of the pool that holds most. With the storage NULL, the number of
- * entries counts.
+ * Chooses the entry to remove when the place needs space, or returns NULL. An entry whose removal has begun
+ * comes first, then the oldest entry that gives way, then the oldest entry of the pool that holds most. With
+ * the storage NULL, the number of entries counts.
  */
 struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_place place);
 bool atl_bin_has_expired(const struct atl_bin *bin, const Atoll__Bin__V1__Record *record, int64_t now);

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.atl.h"
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "pure/array.h"
 #include "pure/codec_text.h"
 #include "pure/text.h"
@@ -202,15 +204,12 @@ static bool may_skip_properties(const struct atl_codec_text_reader *text, const 
 {
     const struct atl_message *table = atl_codec_value_field(pair->field)->sub;
     return table != NULL && table->style == ATL_STYLE_PROPERTY && !has_comment_or_quote_char(pair->value) &&
-           (strcmp(text->table->name, "atoll.qemu.v1.File") == 0 ||
-            strcmp(text->table->name, "atoll.lxc.v1.File") == 0);
+           (text->table == &atl_msg_qemu_v1_File || text->table == &atl_msg_lxc_v1_File);
 }
 
 /* A value that is valid with its '#' or its quotes may have come through the API, so it stays whole. */
-void atl_codec_text_setting(struct atl_codec_text_reader *text, const struct atl_codec_pair *pair)
+static void set_whole_value(struct atl_codec_text_reader *text, const struct atl_codec_pair *pair)
 {
-    if (may_skip_properties(text, pair) && set_known_properties(text, pair))
-        return;
     char *copy = atl_arena_strdup(text->arena, pair->value);
     bool commented = atl_text_cut_comment(copy) != NULL;
     const char *bare = atl_text_unquote(copy);
@@ -240,4 +239,10 @@ void atl_codec_text_setting(struct atl_codec_text_reader *text, const struct atl
                 : "the quotes are part of this value");
     if ((commented && value != pair->value) || canonical_form_is_ambiguous(text, pair))
         preserve_comment(text, pair);
+}
+
+void atl_codec_text_setting(struct atl_codec_text_reader *text, const struct atl_codec_pair *pair)
+{
+    if (!may_skip_properties(text, pair) || !set_known_properties(text, pair))
+        set_whole_value(text, pair);
 }

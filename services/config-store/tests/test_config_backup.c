@@ -174,14 +174,14 @@ static void no_edit_removes_a_key(ATL_UNUSED void **state)
 
 #define SAVED_ACCOUNTS                                                                                       \
     "user.cfg",                                                                                              \
-        "user:ann@pve:1:0::::::\nuser:bob@pve:1:0::::::\nuser:cat@pve:1:0::::::\n"                           \
-        "token:ann@pve!gone:0:0::\ntoken:ann@pve!kept:0:0::\nacl:1:/vms/100:bob@pve:PVEVMUser:\n",           \
+        ("user:ann@pve:1:0::::::\nuser:bob@pve:1:0::::::\nuser:cat@pve:1:0::::::\n"                          \
+         "token:ann@pve!gone:0:0::\ntoken:ann@pve!kept:0:0::\nacl:1:/vms/100:bob@pve:PVEVMUser:\n"),         \
         "priv/shadow.cfg", "ann:old:\nbob:b:\ncat:c:\n", "priv/token.cfg",                                   \
         "ann@pve!gone g\nann@pve!kept old\n", "priv/tfa/cat@pve", "stolen"
 #define PRESENT_ACCOUNTS                                                                                     \
     "user.cfg",                                                                                              \
-        "user:ann@pve:1:0::::::\nuser:cat@pve:0:77::::::\nuser:new@pve:1:0::::::\ntoken:ann@pve!kept:0:0::"  \
-        "\n",                                                                                                \
+        ("user:ann@pve:1:0::::::\nuser:cat@pve:0:77::::::\nuser:new@pve:1:0::::::\n"                         \
+         "token:ann@pve!kept:0:0::\n"),                                                                      \
         "priv/shadow.cfg", "ann:changed:\ncat:c:\nnew:n:\n", "priv/token.cfg", "ann@pve!kept new\n",         \
         "priv/tfa/ann@pve", "added"
 
@@ -249,7 +249,7 @@ static enum atl_code join(const struct config_tree *own, struct config_tree *clu
 #define LOCAL    "dir: local\n\tpath /var/lib/vz\n"
 #define FILTERED "firewall/300.fw", "[OPTIONS]\nenable: 1\n[RULES]\nGROUP web\n"
 #define FIREWALL(address)                                                                                    \
-    "[OPTIONS]\nenable: 1\n[ALIASES]\nlan " address "\n[group web]\nIN ACCEPT -source lan\n"
+    ("[OPTIONS]\nenable: 1\n[ALIASES]\nlan " address "\n[group web]\nIN ACCEPT -source lan\n")
 #define JOB(selection) "vzdump: nightly\n\tschedule daily\n\tstorage vault\n\t" selection "\n"
 
 static void a_guest_brings_its_firewall_storages_jobs_and_keys(ATL_UNUSED void **state)

@@ -41,7 +41,7 @@ static void a_firewall_that_did_not_filter_does_not_begin_to(void **state)
         struct config_tree tree;
         migrate(&tree,
                 (const char *const[]){"firewall/cluster.fw", cases[i][0], "nodes/n1/lxc/100.conf",
-                                      cases[i][1], "nodes/n1/lxc/101.conf", NET "\n", "firewall/100.fw", ON,
+                                      cases[i][1], "nodes/n1/lxc/101.conf", (NET "\n"), "firewall/100.fw", ON,
                                       "firewall/101.fw", "[RULES]\n", "sdn/firewall/lab.fw", ON, NULL});
         assert_string_equal(config_tree_text(&tree, "firewall/100.fw"), cases[i][2]);
         assert_string_equal(config_tree_text(&tree, "firewall/101.fw"), "[RULES]\n");

@@ -24,5 +24,5 @@ def check_tests(marks: list[Json], top: Path) -> None:
 
 def pages(facts: Facts) -> Iterator[tuple[str, str]]:
     rows = sorted(([mark["subject"], mark["atoll"], mark["proxmox"]] for mark in facts.safer),
-                  key=lambda row: row[0].strip("`").lower())
+                  key=lambda row: str(row[0]).strip("`").lower())
     yield SAFER, markup.blocks(INTRODUCTION, markup.table(["subject", "Atoll", "Proxmox VE"], rows))
