@@ -51,6 +51,14 @@ enum atl_code site_guest_settings_from_file(const char *type, const char *file, 
     struct atl_params all = {0};
     atl_params_encode(table, sections->message, arena, &all.items, &all.count);
     all.capacity = all.count;
+    /* Takes a line with an unknown property as it is written, because the other site may know the property.
+     */
+    for (size_t i = 0; i < sections->commented_count; i++) {
+        const struct atl_line *line = &sections->commented[i];
+        struct atl_param *setting = ATL_FIND(all.items, all.count, name, line->key);
+        if (setting != NULL && strchr(line->value, '#') == NULL)
+            setting->value = line->value;
+    }
     for (size_t i = 0; i < sections->unknown_count; i++) {
         const struct atl_line *line = &sections->unknown[i];
         if (line->key != NULL && line->value != NULL && site_guest_setting(&all, line->key) == NULL)

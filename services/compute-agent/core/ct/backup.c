@@ -16,7 +16,7 @@
 
 enum { DEFAULT_GIB = 4 };
 
-/* Proxmox VE restores no volume without a size. Earlier releases stored none for a folder without a limit. */
+/* Proxmox VE restores no volume without a size, and a folder without a limit may have none. */
 static void fill_sizes(const struct compute_ct_doc *doc)
 {
     for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(doc->now->config, doc->arena);
