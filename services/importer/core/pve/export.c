@@ -51,7 +51,7 @@ static const struct atl_fw_file *read_rules(const struct config_tree *tree, cons
 /* True if the rules at `path` filter without the switches that Proxmox VE needs. */
 static bool filters_alone(const struct config_tree *tree, const char *path, struct atl_arena *arena)
 {
-    if (config_tree_get(tree, path) == NULL)
+    if (atl_fw_scope_of(path) == ATL_FW_SCOPES || config_tree_get(tree, path) == NULL)
         return false;
     const struct config_file *number = config_tree_get(tree, ATL_STORED_FORMAT_FILE);
     const uint32_t format =
