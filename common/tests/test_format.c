@@ -189,6 +189,7 @@ static bool may_lose_key_order(const struct atl_message *message)
                                         "lxc.v1.Rootfs",
                                         "lxc.v1.Net",
                                         "lxc.v1.Unused",
+                                        "lxc.v1.MetaProperty",
                                         "backup.v1.Fleecing",
                                         "backup.v1.Performance",
                                         "storage.v1.PruneBackups",

@@ -280,7 +280,7 @@ class BadInput(unittest.TestCase):
         finally:
             rest.put(self.env.path("lxc", 101, "config"), delete="net1")
             rest.put(where, delete="keyboard,language,next-id,mac_prefix,description,ha,bwlimit,migration,max_workers")
-        self.assertEqual(sorted(rest.get(where)), ["allowed-tags", "description", "digest", "mac_prefix"])
+        self.assertEqual(sorted(rest.get(where)), ["allowed-tags", "bin", "description", "digest", "mac_prefix"])
 
     # --- high availability ---
 

@@ -256,20 +256,20 @@ static void a_guest_brings_its_firewall_storages_jobs_and_keys(ATL_UNUSED void *
 {
     TREE_AT_EXIT struct config_tree own = TREE(
         GUEST, FILTERED, "firewall/cluster.fw", FIREWALL("10.0.0.0/8"), "storage.cfg",
-        LOCAL "\tcontent rootdir\n\npbs: vault\n\tserver 127.0.0.1\n\tdatastore main\n\tusername "
-              "store-main@pve!vault\n"
-              "\ndir: unused\n\tpath /mine\n",
-        "jobs.cfg", JOB("all 1") "\nvzdump: pooled\n\tschedule daily\n\tpool shop\n", "user.cfg",
-        "user:store-main@pve:1:0::::::\ntoken:store-main@pve!vault:0:0::\npool:shop::::\npool:shop/"
-        "db::300::\n"
-        "acl:1:/datastore/main:store-main@pve:PVEDatastoreAdmin:\nacl:1:/:store-main@pve:Administrator:\n",
+        (LOCAL "\tcontent rootdir\n\npbs: vault\n\tserver 127.0.0.1\n\tdatastore main\n\tusername "
+               "store-main@pve!vault\n"
+               "\ndir: unused\n\tpath /mine\n"),
+        "jobs.cfg", (JOB("all 1") "\nvzdump: pooled\n\tschedule daily\n\tpool shop\n"), "user.cfg",
+        ("user:store-main@pve:1:0::::::\ntoken:store-main@pve!vault:0:0::\npool:shop::::\npool:shop/"
+         "db::300::\n"
+         "acl:1:/datastore/main:store-main@pve:PVEDatastoreAdmin:\nacl:1:/:store-main@pve:Administrator:\n"),
         "priv/token.cfg", "store-main@pve!vault hash\n", "priv/storage/vault.pw", "secret",
         "priv/storage/vault.enc", "K", "priv/storage/unused.enc", "L", "priv/storage/keys/1.enc", "M",
         "ha/resources.cfg", "ct: 300\n");
     TREE_AT_EXIT struct config_tree cluster =
         TREE("firewall/cluster.fw", FIREWALL("10.0.0.0/8"), "storage.cfg",
-             LOCAL "\tcontent images\n\tnodes n1\n\ndir: unused\n\tpath /theirs\n", "priv/storage/unused.enc",
-             "N");
+             (LOCAL "\tcontent images\n\tnodes n1\n\ndir: unused\n\tpath /theirs\n"),
+             "priv/storage/unused.enc", "N");
     assert_atl_ok(join(&own, &cluster), &err);
     assert_has(&cluster, "firewall/300.fw", "GROUP web");
     assert_has(&cluster, "storage.cfg", "content images,rootdir\n\tnodes n1,n2");
