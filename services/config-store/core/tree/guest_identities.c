@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "core/tree/author.h"
+#include "core/tree/ops.h"
+#include "pure/array.h"
 #include "pure/guest_identity.h"
 #include "pure/lines.h"
 #include "pure/text.h"
@@ -116,19 +118,64 @@ static void set_identity(struct config_op *put, struct identity_search *search, 
     put->size = strlen(text);
 }
 
+/* Returns the stored file that the operation turns into a guest with another id, or NULL. */
+static const struct config_file *find_renumbered(const struct config_tree *tree, const struct config_txn *txn,
+                                                 const struct config_op *op)
+{
+    const uint32_t vmid = op->kind == CONFIG_RENAME && op->to != NULL ? config_guest_path(op->to).vmid : 0;
+    if (vmid == 0 || vmid == config_guest_path(op->path).vmid)
+        return NULL;
+    for (const struct config_op *earlier = txn->ops; earlier < op; earlier++)
+        if (strcmp(earlier->path, op->path) == 0)
+            return NULL;
+    return config_tree_get(tree, op->path);
+}
+
+/* Writes each file again that a rename gives another id, because its identity holds only for the old id. */
+static struct config_txn rewrite_renumbered(const struct config_txn *txn,
+                                            const struct config_identity_source *source)
+{
+    struct config_txn result = *txn;
+    struct config_ops all = {.arena = source->arena};
+    size_t copied = 0;
+    struct config_compare *compares = NULL;
+    for (size_t i = 0; i < txn->op_count; i++) {
+        const struct config_file *file = find_renumbered(source->tree, txn, &txn->ops[i]);
+        if (file == NULL)
+            continue;
+        if (compares == NULL) {
+            result.compares = compares =
+                atl_arena_array(source->arena, struct config_compare, txn->compare_count + txn->op_count);
+            for (size_t at = 0; at < txn->compare_count; at++)
+                compares[at] = txn->compares[at];
+        }
+        compares[result.compare_count++] = config_tree_unchanged(source->tree, txn->ops[i].path);
+        for (; copied <= i; copied++)
+            ATL_PUSH(source->arena, &all, txn->ops[copied]);
+        config_ops_put(&all, txn->ops[i].to, file->bytes, file->size);
+    }
+    if (compares == NULL)
+        return result;
+    for (; copied < txn->op_count; copied++)
+        ATL_PUSH(source->arena, &all, txn->ops[copied]);
+    result.ops = all.items;
+    result.op_count = all.count;
+    return result;
+}
+
 struct config_txn config_txn_with_identities(const struct config_txn *txn,
                                              const struct config_identity_source *source)
 {
     const char *service = txn->author != NULL ? txn->author->service : NULL;
     const bool is_by_editor = atl_text_is(service, "cli") || atl_text_is(service, "config-fs");
-    struct config_txn result = *txn;
+    struct config_txn result = rewrite_renumbered(txn, source);
     struct config_op *ops = NULL;
-    for (size_t i = 0; i < txn->op_count; i++) {
-        const struct config_guest_path guest = config_guest_path(txn->ops[i].path);
-        if (txn->ops[i].kind != CONFIG_PUT || guest.type == CONFIG_NO_GUEST)
+    for (size_t i = 0; i < result.op_count; i++) {
+        const struct config_guest_path guest = config_guest_path(result.ops[i].path);
+        if (result.ops[i].kind != CONFIG_PUT || guest.type == CONFIG_NO_GUEST)
             continue;
         if (ops == NULL)
-            result.ops = ops = atl_arena_copy(source->arena, txn->ops, txn->op_count * sizeof *ops);
+            result.ops = ops = atl_arena_copy(source->arena, result.ops, result.op_count * sizeof *ops);
         struct identity_search search = {source->tree, ops, i, guest.vmid};
         set_identity(&ops[i], &search, is_by_editor, source);
     }
