@@ -47,11 +47,12 @@ def limits(disk: str, kind: str) -> list[Case]:
 
 def port(net: str) -> list[Case]:
     """`trunks` needs a VLAN-aware bridge, which not every kernel has. tests/machines/test_lab_ports.py has one."""
-    return [Case(f"{net}.firewall", 1, LIVE), Case(f"{net}.rate", 5, LIVE), Case(f"{net}.link_down", 1, LIVE),
+    return [Case(f"{net}.firewall", 0, LIVE), Case(f"{net}.firewall", 1, LIVE),
+            Case(f"{net}.rate", 5, LIVE), Case(f"{net}.link_down", 1, LIVE),
             Case(f"{net}.link_down", None, LIVE), Case(f"{net}.bridge", "vmbr1", LIVE), Case(f"{net}.tag", 5, LIVE),
             Case(f"{net}.tag", None, LIVE), Case(f"{net}.trunks", "7;9", DEFERRED),
             Case(f"{net}.mtu", 1400, LIVE), Case(f"{net}.mtu", None, LIVE), Case(f"{net}.rate", None, LIVE),
-            Case(f"{net}.firewall", None, LIVE)]
+            Case(f"{net}.firewall", 0, LIVE), Case(f"{net}.firewall", None, LIVE)]
 
 
 def disk(number: int) -> str:

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """An update of a fleet stops at a bad version and can be rolled back. HA and the expiry of backups follow its members."""
+import json
 import re
 import unittest
 from typing import Any
@@ -133,9 +134,8 @@ class Updates(unittest.TestCase):
         self.perform("scale", count=1)
         gone, = before - {row["vmid"] for row in self.members("ready")}
         entry, = (row for row in rest.get("/cluster/bin") if row["vmid"] == gone)
-        record = self.env.run("sh", "-c", f"atoll store show bin/{entry['entry']} --run-dir {self.env.node.run_dir} | "
-                              "protoc --decode_raw").stdout
-        self.assertIn("\n20: 1\n", record)  # gives_way
+        stored = json.loads(self.env.atoll("store", "read", "--path", f"bin/{entry['entry']}", "--output", "json").stdout)
+        self.assertIn(b"\xa0\x01\x01", bytes.fromhex(stored["file"]["content"]))  # field 20, gives_way, is true
         rest.wait(rest.post(f"/cluster/bin/{entry['entry']}/restore"), LIMIT_S)
         rest.wait(rest.delete(self.env.path("lxc", gone), **{"for-good": 1}), LIMIT_S)
 

@@ -32,7 +32,7 @@ class IdentityCase(NodeCase):
         return found or ""
 
     def delete(self, kind: str, vmid: int) -> None:
-        finish_task(self.rest, self.rest.delete(self.env.path(kind, vmid)))
+        finish_task(self.rest, self.rest.delete(self.env.path(kind, vmid), **{"for-good": 1}))
 
     def restore(self, kind: str, vmid: int, backup: str, **options: Any) -> str:
         source = {"archive": backup} if kind == "qemu" else {"ostemplate": backup, "restore": 1}
