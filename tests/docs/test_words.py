@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""atoll accepts each command that a document shows. The test has no node, so the commands have no effect."""
+"""atoll accepts each command that a document shows. The test has no node, so the commands have no effect.
+
+The commands of a guide also name the same archives as the output that the guide shows.
+"""
 import concurrent.futures
 import glob
 import itertools
@@ -9,6 +12,9 @@ import shlex
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
+
+import transcript
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 ATOLL = os.path.join(TOP, "build", "release", "bin", "atoll")  # with sanitizers, a thousand starts take minutes
@@ -87,6 +93,25 @@ class Words(unittest.TestCase):
                          "atoll nothing", "atoll ha resource create vm:100 --max-restart"):
                 for words in commands(said):
                     self.assertIsNotNone(is_known(words, folder, True), words)
+
+
+class Examples(unittest.TestCase):
+    def test_commands_name_the_values_that_the_output_shows(self) -> None:
+        guides = {path.name: path.read_text("utf-8") for path in Path(TOP, "docs", "guides").glob("*.md")}
+        self.assertTrue(transcript.read_steps(guides["backup-guests.md"]))
+        for name, text in guides.items():
+            with self.subTest(name):
+                self.assertEqual(transcript.find_mismatched_values(text), [])
+
+    def test_a_command_that_names_another_archive_is_noticed(self) -> None:
+        old, new = (f"nas:backup/vzdump-lxc-101-2027_01_05-{time}.tar.zst" for time in ("11_30_00", "12_14_20"))
+        cases = {"another than the list": (f"$ list\n{new}\n$ restore {old}\n", [old]),
+                 "another than its own output": (f"$ list\n{old}\n{new}\n$ restore {old}\nrestoring '{new}'\n", [old]),
+                 "one of the list": (f"$ list\n{old}\n{new}\n$ restore {old}\nrestoring '{old}'\n", []),
+                 "no output shows one": (f"$ restore {old}\nTASK OK\n", [])}
+        for name, (steps, mismatched) in cases.items():
+            with self.subTest(name):
+                self.assertEqual(transcript.find_mismatched_values(f"```console\n{steps}```\n"), mismatched)
 
 
 if __name__ == "__main__":

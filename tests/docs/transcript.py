@@ -42,3 +42,25 @@ def carry_over(command: str, printed: str) -> str:
     """Replaces a long value, such as the name of an archive, by the one that this run has printed."""
     newest = {shape(word): word for word in printed.split() if len(word) >= CARRIED_LENGTH}
     return re.sub(rf"\S{{{CARRIED_LENGTH},}}", lambda word: newest.get(shape(word[0]), word[0]), command)
+
+
+def long_values(text: str) -> set[str]:
+    """Returns the words that carry_over() may replace, without the quotes around them."""
+    return {word for word in (word.strip("'\"") for word in text.split()) if len(word) >= CARRIED_LENGTH}
+
+
+def find_mismatched_values(guide: str) -> list[str]:
+    """Returns the long values in commands that contradict the output that the guide shows.
+
+    An example is a command that names another archive than the list before it, or than its own output. A run of
+    the guide cannot notice this, because carry_over() replaces the value.
+    """
+    mismatched: list[str] = []
+    earlier: set[str] = set()
+    for step in read_steps(guide):
+        own = long_values(step.output)
+        for value in sorted(long_values(step.command)):
+            if any(value not in shown and shape(value) in map(shape, shown) for shown in (earlier, own)):
+                mismatched.append(value)
+        earlier |= own
+    return mismatched
