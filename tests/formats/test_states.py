@@ -142,6 +142,7 @@ class States(unittest.TestCase):
                 self.assertEqual([killed.start_once() for _ in range(steps + 1)], [-signal.SIGKILL] * steps + [None])
                 self.assertEqual(without_identities(killed.files()), without_identities(node.files()))
                 self.check_whole(before, killed.files())
+                self.assertEqual(read_files(killed.store / COPY), before)
                 self.check_logins(killed)
 
     def test_a_higher_or_damaged_number_is_refused_and_nothing_changes(self) -> None:
@@ -161,6 +162,11 @@ class States(unittest.TestCase):
             admin.login("admin@pve", node.facts["password"])
             admin.post("/pools", poolid="later")
         (node.store / "restore.db").write_bytes((node.store / COPY).read_bytes())  # as atoll-snapshot does
+        (node.store / "restore-waits").symlink_to("until-the-boot")
+        (node.store / "until-the-boot").touch()
+        self.assertIsNone(node.start_once(), node.log())
+        self.assertIn(b"later", node.files()["user.cfg"], "the copy is for the system of the next boot")
+        (node.store / "until-the-boot").unlink()
         self.assertIsNone(node.start_once(), node.log())
         self.check_whole(before, node.files())
         self.assertNotIn(b"later", node.files()["user.cfg"])

@@ -18,13 +18,15 @@ enum { RETRY_TICKS = 2, FAILURE_TICKS = 60 };
 
 /*
  * Saves the whole tree, so that `atoll-snapshot rollback` can put it in the place of tree.db. Its epoch is
- * new, because its revisions would otherwise occur twice.
+ * new, because its revisions would otherwise occur twice. An interrupted migration keeps its first copy.
  */
 static enum atl_code save_tree(struct config_service *config, const struct config_node_files *node_files,
                                uint32_t format, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *name = atl_format(CONFIG_BACKUP_FOLDER "before-format-%" PRIu32, format);
     struct config_tree copy = *config_store_tree(config->store);
+    if (config_migration_has_begun(&copy))
+        return ATL_OK;
     copy.epoch++;
     ATL_TRY(config_tree_file_write(node_files, name, &copy, err));
     atl_log(ATL_NOTICE, "tree-saved", "saved the configuration as '%s' before its migration", name);

@@ -12,6 +12,9 @@
 #define CONFIG_GENERATION_FILE "secrets"
 /* Replaces tree.db at the next start of a standalone node. */
 #define CONFIG_RESTORE_FILE "restore.db"
+/* A link into /run. While its target exists, the restore file is for the system that atoll-snapshot boots
+ * next. */
+#define CONFIG_RESTORE_WAITS_LINK "restore-waits"
 /* etcd's configuration; a node without a vote has none. */
 #define CONFIG_ETCD_YML  "etcd/etcd.yml"
 #define CONFIG_SEAL_FILE "priv.key" /* encrypts priv/; the same on all nodes, never stored in etcd */

@@ -62,7 +62,8 @@ static void install_restored_tree(const struct config_node_files *node_files)
 {
     char *from ATL_FREE_AT_EXIT = atl_format("%s/%s", node_files->dir, CONFIG_RESTORE_FILE);
     char *to ATL_FREE_AT_EXIT = atl_format("%s/tree.db", node_files->dir);
-    if (access(from, F_OK) != 0)
+    char *waits ATL_FREE_AT_EXIT = atl_format("%s/" CONFIG_RESTORE_WAITS_LINK, node_files->dir);
+    if (access(from, F_OK) != 0 || access(waits, F_OK) == 0)
         return;
     archive_tree(node_files, "before-restore");
     if (access(to, F_OK) == 0 || rename(from, to) != 0) { /* never overwrite the old tree */

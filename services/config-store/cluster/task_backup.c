@@ -170,6 +170,11 @@ static enum atl_code restore_cluster(struct restore_op *restore_op, const struct
 static enum atl_code restore_alone(struct restore_op *restore_op, struct atl_error *err)
 {
     struct config_cluster_task *cluster_task = restore_op->cluster_task;
+    if (access(config_node_files_path(&cluster_task->node_files, CONFIG_RESTORE_WAITS_LINK,
+                                      &cluster_task->arena),
+               F_OK) == 0)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "a rollback of the system waits for the next boot; restart the node first");
     ATL_TRY(write_merged_tree(restore_op, err));
     ATL_TRY(config_node_files_rename(&cluster_task->node_files, CONFIG_RESTORE_FILE ".new",
                                      CONFIG_RESTORE_FILE, err));

@@ -4,6 +4,8 @@
 #include "core/tree/guest_identities.h"
 #include "pure/stored_format.h"
 
+#define BEGUN_FILE ".state/migrating"
+
 /* Sorted by format. A new format also needs ATL_STORED_FORMAT, and a state in tests/formats. */
 static const struct {
     uint32_t format; /* the migration leads to it */
@@ -44,11 +46,20 @@ void config_format_put(struct config_ops *ops, uint32_t format)
     config_ops_put_text(ops, ATL_STORED_FORMAT_FILE, atl_arena_format(ops->arena, "%" PRIu32 "\n", format));
 }
 
+bool config_migration_has_begun(const struct config_tree *tree)
+{
+    return config_tree_get(tree, BEGUN_FILE) != NULL;
+}
+
 const char *config_migration_plan(const struct config_tree *tree, uint32_t target, struct config_ops *ops)
 {
     const uint32_t format = config_format_of(tree);
     if (format >= target)
         return NULL;
+    if (!config_migration_has_begun(tree)) {
+        config_ops_put_text(ops, BEGUN_FILE, "");
+        return "mark of the migration";
+    }
     for (size_t i = 0; i < ATL_COUNT(migrations); i++) {
         if (migrations[i].format == format + 1)
             migrations[i].plan(tree, ops);
@@ -56,6 +67,8 @@ const char *config_migration_plan(const struct config_tree *tree, uint32_t targe
             return migrations[i].name;
     }
     config_format_put(ops, format + 1);
+    if (format + 1 == target)
+        config_ops_delete(ops, BEGUN_FILE);
     return "number of the format";
 }
 

@@ -20,6 +20,10 @@ ATL_MUST_CHECK enum atl_code config_format_check(const struct config_tree *tree,
 /* Adds the write that marks a tree with a format. */
 void config_format_put(struct config_ops *ops, uint32_t format);
 
+/* Returns whether a migration has begun and not ended. Its first step marks the tree, and its last one
+ * unmarks it. */
+bool config_migration_has_begun(const struct config_tree *tree);
+
 /*
  * Adds the changes of the first migration that the tree still needs on its way to the format `target`. If the
  * migrations of the next format have nothing left to do, it adds the write that raises the number. Returns
