@@ -117,6 +117,11 @@ class Updates(unittest.TestCase):
         def has_resources(members: list[Row]) -> bool:
             return [row["sid"] for row in self.rest.get("/cluster/ha/resources")] == [f"ct:{row['vmid']}" for row in members]
         self.rest.wait(self.create({"ready-after": 0}), LIMIT_S)
+        sid = f"ct:{self.members('ready')[0]['vmid']}"
+        self.rest.post("/cluster/ha/resources", sid=sid)
+        wait_for("the state in HA", LIMIT_S, lambda: any("hastate" in row for row in self.rest.get("/cluster/resources")), 1)
+        with self.assertRaisesRegex(ApiError, "its successor would not get; set ha=1"):
+            self.perform("update")
         self.rest.put(WEB, ha=1)
         wait_for("the resource", LIMIT_S, lambda: has_resources(self.members("ready")), 1)
         self.perform("update")

@@ -242,11 +242,15 @@ static enum atl_code check_group(struct definition *new, const Atoll__Fleet__V1_
 static enum atl_code check_ha(struct definition *new, const Atoll__Fleet__V1__Fleet *before, bool is_version,
                               struct atl_error *err)
 {
-    bool has_ha = false;
-    for (size_t i = 0; i < new->fleet.members.count; i++)
-        has_ha |= new->fleet.members.items[i]->guest.has_ha;
-    if (!new->settings->policy->ha && has_ha && is_version)
-        atl_oneshot_warn(new->inventory->call, "the new members get no HA resources, unless you set ha=1");
+    for (size_t i = 0; is_version && !new->settings->policy->ha && i < new->fleet.members.count; i++) {
+        const struct fleet_member *member = new->fleet.members.items[i];
+        if (member->guest.has_ha && !member->record->has_ha && !member->record->is_base)
+            return atl_fail(err, ATL_E_STATE, "ha",
+                            "guest %" PRIu32
+                            " has an HA resource, which its successor would not get; set ha=1 "
+                            "for the fleet, or remove that resource",
+                            member->record->vmid);
+    }
     if (!new->settings->policy->ha || (!is_version && before != NULL && before->policy->ha))
         return ATL_OK;
     ATL_TRY(require_of_owner(new, "/", "", "Sys.Console", err));
