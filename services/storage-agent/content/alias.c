@@ -1,11 +1,15 @@
 /* Finds volumes that two storages show, for example through a symbolic link. */
 #include "content/alias.h"
 
+#include <fcntl.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "core/identity.h"
 #include "core/plan.h"
+#include "files/files.h"
+#include "files/tree.h"
 #include "pure/storage_types.h"
 #include "pure/text.h"
 
@@ -66,6 +70,55 @@ static const char *place_if_known(struct storage_job *job, const struct storage_
     return is_known ? storage_alias_place(job, storage, &job->volume, &job->arena) : NULL;
 }
 
+static int open_folder_of_volume(struct storage_job *job, const struct storage_definition *storage)
+{
+    const char *path = storage_volume_path(storage, &job->volume, &job->arena);
+    if (path == NULL || storage_access_of(storage) == STORAGE_DEVICES)
+        return -1;
+    return files_open(atl_arena_strndup(&job->arena, path, (size_t)(strrchr(path, '/') - path)),
+                      O_PATH | O_DIRECTORY | O_CLOEXEC);
+}
+
+/*
+ * Returns whether the folders of the volume on two storages are one, such as a share under two addresses. It
+ * makes a folder with a new name in the first, and looks for that name in the second. A full storage accepts
+ * no new folder, so the volume's inode decides there.
+ */
+static bool shares_folder(struct storage_job *job, const struct storage_definition *other)
+{
+    ATL_CLOSE_AT_EXIT int own = open_folder_of_volume(job, job->storage);
+    ATL_CLOSE_AT_EXIT int second = own >= 0 ? open_folder_of_volume(job, other) : -1;
+    struct stat first_file;
+    struct stat second_file;
+    char mark[NAME_MAX + 1];
+    if (second < 0 || files_stat(own, job->volume.file, &first_file) != 0 ||
+        files_stat(second, job->volume.file, &second_file) != 0)
+        return false;
+    files_temporary_name(mark, sizeof mark);
+    if (files_mkdirat(own, mark, 0700) != 0)
+        return first_file.st_ino == second_file.st_ino;
+    const bool is_seen = files_exists(second, mark);
+    (void)files_unlinkat(own, mark, AT_REMOVEDIR); /* the next start removes what stays */
+    return is_seen;
+}
+
+/* Returns whether two storages of Ceph show one image: it has the same pool, size and time of creation. */
+static bool shares_image(struct storage_job *job, const struct storage_definition *other)
+{
+    const Atoll__Storage__V1__Config *own = storage_settings(job->storage);
+    const Atoll__Storage__V1__Config *second = storage_settings(other);
+    struct storage_info first_image = {0};
+    struct storage_info second_image = {0};
+    if (!job->storage->type->is_ceph || other->type != job->storage->type ||
+        storage_access_of(other) != STORAGE_DEVICES ||
+        strcmp(own->pool ?: "rbd", second->pool ?: "rbd") != 0 ||
+        strcmp(own->namespace_ ?: "", second->namespace_ ?: "") != 0)
+        return false;
+    return job->driver->inspect(job->storage, &job->volume, &first_image, NULL) == ATL_OK &&
+           job->driver->inspect(other, &job->volume, &second_image, NULL) == ATL_OK &&
+           first_image.ctime == second_image.ctime && first_image.size_bytes == second_image.size_bytes;
+}
+
 const struct storage_use *storage_alias_find(struct storage_job *job, const struct storage_uses *candidates)
 {
     const char *place = candidates != NULL ? place_if_known(job, job->storage) : NULL;
@@ -75,7 +128,8 @@ const struct storage_use *storage_alias_find(struct storage_job *job, const stru
             strcmp(other->dirs[STORAGE_IMAGES], job->storage->dirs[STORAGE_IMAGES]) == 0)
             return &candidates->items[i]; /* two mounts of one share can have different devices */
         const char *other_place = place_if_known(job, other);
-        if (other_place != NULL && strcmp(other_place, place) == 0)
+        if (other_place != NULL &&
+            (strcmp(other_place, place) == 0 || shares_folder(job, other) || shares_image(job, other)))
             return &candidates->items[i];
     }
     return NULL;
