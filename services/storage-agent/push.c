@@ -54,6 +54,7 @@ static void collect_status(struct storage_job *job)
         pb_store_storage_status_set_shared(status, storage->shared);
         pb_store_storage_status_set_disk(status, usage.used_bytes);
         pb_store_storage_status_set_maxdisk(status, usage.total_bytes);
+        pb_store_storage_status_set_avail(status, usage.avail_bytes);
         pb_store_storage_status_set_full(status,
                                          usage.total_bytes > 0 && usage.avail_bytes < FULL_BELOW_BYTES);
         push->storage[push->n_storage++] = status;

@@ -167,7 +167,7 @@ static void observe_node(const struct fleet_inventory *inventory, struct fleet *
         if (row == NULL)
             return;
         is_usable &= atl_text_is(row->status, "available");
-        candidate.is_full |= row->disk > row->maxdisk - row->maxdisk / 50;
+        candidate.is_full |= row->has_avail && row->avail < row->maxdisk / 50;
         fleet->storage_is_shared &= row->shared || inventory->node_count == 1;
     }
     if (is_usable)

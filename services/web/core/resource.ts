@@ -51,6 +51,13 @@ export interface Resource {
     shared?: number;
     /** The storage has no free space. Reserved blocks may keep `disk` below `maxdisk`. */
     full?: number;
+    avail?: number;
+}
+
+/** Returns the free bytes of a storage, or undefined if its size is unknown. Proxmox VE's rows have no `avail`. */
+export function freeBytesOf(storage: Resource | undefined): number | undefined {
+    if (!storage?.maxdisk) return undefined;
+    return storage.avail ?? storage.maxdisk - storage.disk;
 }
 
 export interface Guest extends Resource {

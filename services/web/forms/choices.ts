@@ -5,6 +5,7 @@ import { useLoad } from '../app/use-api';
 import type { Choice, Option } from '../core/choice';
 import { compareNames } from '../core/filter';
 import { isMachineFile } from '../core/machine-import';
+import { freeBytesOf } from '../core/resource';
 import { splitList, toText, toValues, type Field, type Values } from '../core/schema';
 import { isHypervisor } from '../core/storage-types';
 import { formatBytes } from '../words/format';
@@ -45,8 +46,8 @@ export function storageNames(node?: string, content?: string): string[] {
 export function storageChoices(node: string, content: string): Choice[] {
     const storages = resourcesOf('storage').filter((storage) => storage.node === node);
     return storageNames(node, content).map((value) => {
-        const { disk = 0, maxdisk = 0 } = storages.find(({ name }) => name === value) ?? {};
-        const free = maxdisk > 0 ? ` (${t('free', { size: formatBytes(maxdisk - disk) })})` : '';
+        const bytes = freeBytesOf(storages.find(({ name }) => name === value));
+        const free = bytes === undefined ? '' : ` (${t('free', { size: formatBytes(bytes) })})`;
         return { value, label: value + free };
     });
 }

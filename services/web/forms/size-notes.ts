@@ -1,5 +1,6 @@
 // Notes on sizes that a node cannot give. None blocks its form: disks may be thin, and a guest may start later or elsewhere.
 import { store } from '../app/resources';
+import { freeBytesOf } from '../core/resource';
 import { t } from '../texts/forms';
 import { formatBytes } from '../words/format';
 import type { FormNote } from './use-form';
@@ -8,9 +9,7 @@ const GIB = 2 ** 30;
 
 /** Returns undefined if the node does not report the size of the storage. */
 export function freeBytes(node: string, storage: string): number | undefined {
-    const { disk = 0, maxdisk = 0, full } = store.peek(`storage/${node}/${storage}`) ?? {};
-    if (maxdisk === 0) return undefined;
-    return full ? 0 : maxdisk - disk;
+    return freeBytesOf(store.peek(`storage/${node}/${storage}`));
 }
 
 export function spaceNote(node: string, storage: string, gib: number, at: string): FormNote | false {

@@ -472,6 +472,7 @@ static void update_storage(struct config_status *status, const char *service, co
     set_text(&row->content, from->content);
     pb_cluster_resources_row_set_shared(row, from->has_shared && from->shared);
     row->has_full = row->full = from->full;
+    COPY(row, from, avail, int64_t);
     COPY(row, from, disk, int64_t);
     COPY(row, from, maxdisk, int64_t);
 }

@@ -1,9 +1,9 @@
 // The choices that all selected machines share: storage, bridges and start.
-import { resourcesOf } from '../../app/resources';
 import { useLoad } from '../../app/use-api';
 import type { Choice, Option } from '../../core/choice';
 import { diskBytesOf, networksOf, type Metadata, type Start, type Target } from '../../core/machine-import';
 import { bridgeChoices, storageChoices, storageNames } from '../../forms/choices';
+import { freeBytes } from '../../forms/size-notes';
 import { Note } from '../../ui/note';
 import { Card } from '../../ui/parts';
 import { formatBytes } from '../../words/format';
@@ -68,15 +68,14 @@ export function Select(props: {
 }
 
 function Risks({ facts: { node, machines }, target }: { facts: Facts; target: Target }) {
-    const { disk = 0, maxdisk = 0 } =
-        resourcesOf('storage').find((row) => row.node === node && row.name === target.storage) ?? {};
+    const free = freeBytes(node, target.storage);
     const size = machines.reduce((sum, machine) => sum + diskBytesOf(machine), 0);
     const isLive = target.start === 'live';
     return (
         <>
             {!target.storage && <Note tone="bad" text={t('noStorage')} />}
-            {maxdisk > 0 && size > maxdisk - disk && (
-                <Note text={t('noRoom', { size: formatBytes(size), free: formatBytes(maxdisk - disk) })} />
+            {free !== undefined && size > free && (
+                <Note text={t('noRoom', { size: formatBytes(size), free: formatBytes(free) })} />
             )}
             {isLive && <Note text={t('liveRisk')} />}
             {isLive && machines.length > LIVE_AT_ONCE && <Note text={t('liveMany')} />}
