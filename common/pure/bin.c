@@ -469,6 +469,25 @@ struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_p
     return chosen;
 }
 
+struct atl_bin_entry *atl_bin_find_surplus_state(const struct atl_bin *bin, uint32_t vmid,
+                                                 const char *identity)
+{
+    struct atl_bin_entry *oldest = NULL;
+    size_t count = 0;
+    for (struct atl_bin_entry *entry = bin->items; entry != NULL && entry < bin->items + bin->count;
+         entry++) {
+        const Atoll__Bin__V1__Record *record = entry->record;
+        if (record->snapshot == NULL || record->vmid != vmid || atl_bin_state_of(record) != ATL_BIN_KEPT ||
+            strcmp(record->identity ?: "", identity ?: "") != 0)
+            continue;
+        count++;
+        if (oldest == NULL || (ATL_COMPARE(record->time, oldest->record->time)
+                                   ?: atl_revision_compare(entry->revision, oldest->revision)) < 0)
+            oldest = entry;
+    }
+    return count > ATL_BIN_STATES_MAX ? oldest : NULL;
+}
+
 bool atl_bin_has_expired(const struct atl_bin *bin, const Atoll__Bin__V1__Record *record, int64_t now)
 {
     return atl_bin_state_of(record) == ATL_BIN_KEPT && record->expires <= now &&

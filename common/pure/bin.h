@@ -23,6 +23,7 @@
 enum {
     ATL_BIN_VMID = 1,
     ATL_BIN_ENTRIES_MAX = 1000,
+    ATL_BIN_STATES_MAX = 3, /* of one guest, from before its rollbacks */
 };
 
 /* --- records --- */
@@ -178,6 +179,12 @@ Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl
  * the storage NULL, the number of entries counts.
  */
 struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_place place);
+/*
+ * Returns the guest's oldest state from before a rollback if it has more than ATL_BIN_STATES_MAX, or else
+ * NULL. identity may be NULL.
+ */
+struct atl_bin_entry *atl_bin_find_surplus_state(const struct atl_bin *bin, uint32_t vmid,
+                                                 const char *identity);
 bool atl_bin_has_expired(const struct atl_bin *bin, const Atoll__Bin__V1__Record *record, int64_t now);
 
 #endif

@@ -3,17 +3,20 @@
 #include <unistd.h>
 
 #include "atoll/bin/v1/bin.atl.h"
+#include "atoll/guest/v1/snapshot.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "pure/codec.h"
 #include "pure/text.h"
 
-/* The deletion has succeeded, so errors are ignored. */
+/* Prints how to undo a deletion or a rollback. That action has succeeded, so errors are ignored. */
 void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid)
 {
     const struct atl_rpc *rpc = args->command->rpc;
-    if ((rpc != &atl_rpc_qemu_v1_Qemu_Delete && rpc != &atl_rpc_lxc_v1_Lxc_Delete) || !isatty(STDERR_FILENO))
+    const bool is_rollback = rpc->input == &atl_msg_guest_v1_RollbackRequest;
+    if ((rpc != &atl_rpc_qemu_v1_Qemu_Delete && rpc != &atl_rpc_lxc_v1_Lxc_Delete && !is_rollback) ||
+        !isatty(STDERR_FILENO))
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
@@ -29,5 +32,7 @@ void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport 
     (void)fflush(stdout);
     for (size_t i = 0; i < list->n_entry; i++)
         if (atl_text_is(list->entry[i]->task, upid))
-            (void)fprintf(stderr, "To bring it back: atoll bin restore %s\n", list->entry[i]->entry);
+            (void)fprintf(stderr, "To bring %s: atoll bin restore %s\n",
+                          is_rollback ? "the previous state back as a second guest" : "it back",
+                          list->entry[i]->entry);
 }

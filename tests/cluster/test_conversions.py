@@ -106,6 +106,18 @@ class Disks(Case):
         self.assertEqual({disk: self.arrived(100, disk) for disk in written}, written)
         self.assertEqual((volumes(1, 100), volumes(2, 100)), ([], [f"strict:vm-100-disk-{i}" for i in range(4)]))
 
+    def test_an_encrypted_volume_does_not_reach_the_same_storage_unencrypted(self) -> None:
+        def encrypt(node: int) -> None:
+            Path(pool, f"n{node}/strict/encrypted").touch()
+            self.addCleanup(Path(pool, f"n{node}/strict/encrypted").unlink)
+            testbed.kill(node, "storage-agent")  # it forgets the last status
+            wait_for_api("the storage", 60, lambda: testbed.rest(node).get(f"/nodes/n{node}/storage/strict/status")["active"])
+        encrypt(1)
+        task("qemu", vmid=106, memory=32, scsi0="strict:0.015625")
+        self.assert_refused("encrypted on this node, but not on node 'n2'", "qemu/106")
+        encrypt(2)
+        task("qemu/106/migrate", target="n2")
+
     def test_a_raw_file_of_odd_size_starts_and_migrates_live(self) -> None:
         data = bytes(MIB) + os.urandom(MIB + 512)
         self.make(105, scsi0="raw")

@@ -464,6 +464,64 @@ class Volumes(BinCase):
         self.task("lxc/101/status/start")
         self.assertEqual((self.inside(101, "cat /mark"), self.ids()), (["later"], [100]))
 
+    def test_a_rollback_puts_the_present_state_into_the_bin(self) -> None:
+        self.make_vm(100, f"one:{TINY},format=qcow2", name="web", efidisk0="one:1")
+        self.env.make_ct(101, rootfs="one:0")
+        for guest in ("qemu/100", "lxc/101"):
+            self.task(f"{guest}/snapshot", snapname="old")
+        self.write(100, 6)
+        self.rest.put(self.env.path("qemu", 100, "config"), cores=2)
+        self.inside(101, "echo later >/mark")
+        volumes = self.volumes("one")
+        for guest in ("qemu/100", "lxc/101"):
+            path = self.env.path(guest, "snapshot/old/rollback")
+            self.assertEqual([item["source"] for item in self.rest.post(path, preview=1)["recoverable"]], ["bin"])
+            self.assertEqual([item["cause"] for item in self.rest.post(path, preview=1, **FOR_GOOD)["lost"]], ["for-good"])
+            self.task(f"{guest}/snapshot/old/rollback")
+            self.assertEqual([row["name"] for row in self.rest.get(self.env.path(guest, "snapshot"))], ["old", "current"])
+        self.assertEqual([(row["vmid"], row["snapshot"]) for row in self.rest.get("/cluster/bin")], [(101, "old"), (100, "old")])
+        self.assertEqual((self.volumes("one"), self.read(100)), (volumes, {0}))
+
+        self.restore(100, newid=110)
+        self.restore(101, newid=111)
+        self.task("lxc/111/status/start")
+        self.assertEqual((self.read(110), self.inside(111, "cat /mark")), ({6}, ["later"]))
+        config = self.config("qemu", 110)
+        self.assertEqual((config["cores"], "efidisk0" in config, "parent" in config), (2, True, False))
+
+        self.task("qemu/100/snapshot/old/rollback", **FOR_GOOD)
+        self.assertEqual(self.ids(), [])
+        for value in range(1, 5):
+            self.write(100, value)
+            self.task("qemu/100/snapshot/old/rollback")
+        self.assertEqual(self.ids(), [100] * 3)
+        self.restore(self.rest.get("/cluster/bin")[-1]["entry"], newid=112)
+        self.assertEqual(self.read(112), {2}, "the oldest state has gone")
+
+    def test_a_rollback_that_is_killed_before_the_bin_has_the_state_changes_nothing(self) -> None:
+        self.make_vm(100, f"one:{TINY},format=qcow2")
+        self.env.make_ct(101, rootfs="one:0")
+        for guest in ("qemu/100", "lxc/101"):
+            self.task(f"{guest}/snapshot", snapname="old")
+        self.write(100, 6)
+        self.inside(101, "echo later >/mark")
+        volumes = self.volumes("one")
+        for guest, kind in (("qemu/100", "vm"), ("lxc/101", "ct")):
+            for step in ("locked", "copied", "recorded"):
+                self.arm("compute-agent", f"{kind}-keepstate-{step}")
+                with self.assertRaises(TaskError):
+                    self.task(f"{guest}/snapshot/old/rollback")
+                self.wait_settled()
+        wait_for_api("the recorded copies to be in the bin", 60, lambda: sorted(self.ids()) == [100, 101])
+        self.task("lxc/101/status/start")
+        self.assertEqual((self.volumes("one"), self.read(100), self.inside(101, "cat /mark")), (volumes, {6}, ["later"]))
+
+        self.arm("compute-agent", "vm-rollback-locked")
+        with self.assertRaises(TaskError):
+            self.task("qemu/100/snapshot/old/rollback")
+        self.wait_settled()
+        self.assertEqual((self.read(100), sorted(self.ids())), ({0}, [100, 100, 101]))
+
     def test_a_rollback_keeps_the_present_state(self) -> None:
         self.make_vm(100, f"one:{TINY},format=qcow2")
         self.env.make_ct(101, start=False, rootfs="one:0")
@@ -481,6 +539,34 @@ class Space(BinCase):
         self.make_vm(vmid, f"{storage}:{mib / 1024},format=raw", **more)
         self.shell(f"fallocate -l {mib}M /srv/{storage}/images/{vmid}/vm-{vmid}-disk-0.raw")
         self.delete("qemu", vmid)
+
+    def test_a_rollback_goes_on_if_its_copy_does_not_fit(self) -> None:
+        self.add_storage("narrow", 64)
+        self.make_vm(100, f"narrow:{48 / 1024},format=qcow2")
+        self.task("qemu/100/snapshot", snapname="old")
+        self.write(100, 6, mib=40)
+        preview = self.rest.post(self.env.path("qemu/100/snapshot/old/rollback"), preview=1)
+        self.assertEqual([item["cause"] for item in preview["lost"]], ["too-full"])
+        self.task("qemu/100/snapshot/old/rollback")
+        self.assertEqual((self.read(100), self.ids()), ({0}, []))
+
+    def test_a_volume_that_a_guest_has_under_another_address_stays(self) -> None:
+        """An overlay shows the folder with other inodes, as a share does that is mounted from a second address."""
+        self.add_storage("first", 64)
+        self.add_storage("other", 64)
+        self.shell("mkdir -p /srv/second /srv/empty /srv/first/images")
+        volumes = {name: self.rest.post(self.env.path(f"storage/{name}/content"), vmid=100, filename="vm-100-disk-0.raw",
+                                        size="1M") for name in ("first", "other")}
+        self.shell("mount -t overlay -o lowerdir=/srv/first:/srv/empty none /srv/second")
+        self.addCleanup(self.shell, "umount -l /srv/second")
+        self.rest.post("/storage", storage="second", type="dir", path="/srv/second", content="images", **{"create-subdirs": 0})
+        self.addCleanup(self.rest.delete, "/storage/second")
+        self.make_vm(100, "second:100/vm-100-disk-0.raw")
+        with self.assertRaisesRegex((ApiError, TaskError), "100"):
+            finish_task(self.rest, self.rest.delete(self.env.path("storage/first/content", volumes["first"]), **FOR_GOOD))
+        self.rest.wait(self.rest.delete(self.env.path("storage/other/content", volumes["other"]), **FOR_GOOD))
+        self.assertEqual((self.volumes("first"), self.volumes("other")), ([volumes["first"]], []))
+        self.shell("sed -i /scsi0/d /etc/pve/qemu-server/100.conf")
 
     def test_a_storage_that_is_full_of_deleted_guests_takes_a_new_disk(self) -> None:
         self.add_storage("thick", 100, preallocation="falloc")

@@ -243,7 +243,8 @@ class Volumes(unittest.TestCase):
             self.kill_at(point, "create", 7350, "/config", scsi1=disk)
             self.assertEqual(("scsi1" in self.config(7350), self.files(7350)), (False, ["local:vm-7350-disk-0.qcow2"]), point)
         self.kill_at("vm-config-written", "create", 7350, "/config", delete="scsi0", force=1)
-        self.assertEqual(("scsi0" in self.config(7350), self.files(7350)), (False, []))
+        wait_for("the disk to be in the bin", 30, lambda: not self.files(7350), 0.2)
+        self.assertNotIn("scsi0", self.config(7350))
 
     def test_a_killed_resize_or_hotplug_of_a_running_guest_is_settled(self) -> None:
         self.create(7351, scsi0="local:0.015625,format=qcow2", freeze=1)

@@ -23,6 +23,7 @@ class Strict(loop.Plugin):
     def do_status(self) -> dict[str, Any]:
         risks = self.root / "warnings"  # a test writes one on each line
         return {"status": {**super().do_status()["status"], "zeroed": False, "rollback": "newest",
+                           "encrypted": (self.root / "encrypted").exists(),
                            "warnings": risks.read_text().splitlines() if risks.exists() else []}}
 
     def do_create(self) -> dict[str, Any]:

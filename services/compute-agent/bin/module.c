@@ -87,6 +87,7 @@ static Atoll__Bin__V1__Entry *describe_entry(const Atoll__Bin__V1__Record *recor
     row->expires = record->expires;
     row->task = record->deletion;
     row->setting = record->setting;
+    row->snapshot = record->snapshot;
     if (record->deletion != NULL && atl_upid_from_text(record->deletion, &task, NULL) == ATL_OK)
         pb_bin_entry_copy_user(row, arena, task.user);
     for (size_t i = 0; i < record->n_volume; i++) {

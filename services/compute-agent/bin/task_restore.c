@@ -161,11 +161,12 @@ static const char *compose_file(struct return_op *op)
     struct atl_list lost = {0};
     const char *text = compute_bin_place_volumes(config, record, guest->vmid, &lost, guest->arena);
     for (size_t i = 0; i < lost.count; i++)
-        atl_task_warn(guest->task, "the guest comes back without volume '%s': %s", lost.items[i],
-                      atl_volid_owner(lost.items[i]) != record->vmid
-                          ? "it belongs to another id; attach it again if it is still the same volume"
-                          : "the bin did not keep it. If a restore replaced this guest, it became an unused "
-                            "volume of the new one");
+        atl_task_warn(
+            guest->task, "the guest comes back without volume '%s': %s", lost.items[i],
+            atl_volid_owner(lost.items[i]) != record->vmid
+                ? "it belongs to another id; attach it again if it is still the same volume"
+                : "the bin did not keep it. If a restore or a rollback replaced this guest, the volume "
+                  "became an unused one of the new guest");
     const char *disowned = compute_bin_disown_memory(text, guest->arena);
     if (disowned != NULL && !is_as_deleted(op, &lost)) {
         atl_task_warn(guest->task,

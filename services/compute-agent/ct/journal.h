@@ -26,6 +26,10 @@ ATL_MUST_CHECK enum atl_code compute_ct_journal_run(struct compute_ct_task *work
 /* The same after a failure, which remains the result of the task. */
 void compute_ct_journal_undo(struct compute_ct_task *worker);
 
+/* Returns the step "undo-copy", with the volumes that it must keep although the file does not name them. */
+ATL_MUST_CHECK enum atl_code compute_ct_describe_undo(struct compute_ct_task *worker,
+                                                      const char **ret_journal, struct atl_error *err);
+
 struct compute_ct_op {
     struct compute_op op; /* must be the first member */
     const char *journal;  /* the line that the lock gets */

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/slots.h"
 #include "ct/ct.h"
+#include "guest/guest.h"
 #include "guest/keep_current.h"
 
 enum atl_code compute_ct_rpc_list_snapshots(struct compute_ct_module *module, struct atl_request *request,
@@ -123,6 +124,7 @@ enum atl_code compute_ct_rpc_roll_back(struct compute_ct_module *module, struct 
     ATL_TRY(check_rollback(module, request, in, err));
     spec->has_keeps_firewall = spec->keeps_firewall = !in->has_keep_firewall || in->keep_firewall;
     ATL_TRY(compute_keep_current_plan(module->compute, request, in, &spec->keeps_current_as, err));
+    pb_lxc_task_spec_set_for_good(spec, compute_guest_skips_bin(request, in->for_good) || in->keep_current);
     pb_lxc_task_spec_set_restart(spec, in->start);
     compute_ct_start_task(module, request, "vzrollback", spec);
     return ATL_OK;

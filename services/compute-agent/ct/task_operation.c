@@ -1,6 +1,7 @@
 /* Reads, locks and unlocks a container's file for operation/frame.h; see journal.h. */
 #include "core/ct/slots.h"
 #include "ct/journal.h"
+#include "operation/rollback.h"
 #include "pure/number.h"
 #include "pure/volid.h"
 
@@ -28,8 +29,10 @@ static enum atl_code begin_operation(struct compute_op *op, struct atl_error *er
 
 static enum atl_code lock_guest(struct compute_op *op, struct atl_error *err)
 {
-    return compute_ct_journal_write(op->worker, op->operation->lock, ((struct compute_ct_op *)op)->journal,
-                                    err);
+    const char *journal = ((struct compute_ct_op *)op)->journal;
+    if (op->operation == &compute_keep_state_operation)
+        ATL_TRY(compute_ct_describe_undo(op->worker, &journal, err));
+    return compute_ct_journal_write(op->worker, op->operation->lock, journal, err);
 }
 
 static enum atl_code unlock_guest(struct compute_op *op, struct atl_error *err)

@@ -9,6 +9,7 @@
 #include "guest/keep_current.h"
 #include "io/loop.h"
 #include "operation/preview.h"
+#include "operation/rollback.h"
 #include "pure/volid.h"
 
 /* --- freezing --- */
@@ -148,6 +149,11 @@ static void roll_back_file(struct compute_op *op)
     compute_ct_keep_firewall(worker->doc.now->config, kept);
 }
 
+static enum atl_code undo_copies(struct compute_op *op, struct atl_error *err)
+{
+    return compute_ct_journal_run(op->worker, err);
+}
+
 const struct compute_snapshot_hooks compute_ct_snapshot_hooks = {.check = check_snapshot,
                                                                  .check_volume = check_volume,
                                                                  .change_volume = change_volume,
@@ -156,6 +162,7 @@ const struct compute_snapshot_hooks compute_ct_snapshot_hooks = {.check = check_
                                                                  .stop = stop_container,
                                                                  .remove = remove_section,
                                                                  .roll_back = roll_back_file,
+                                                                 .discard_copies = undo_copies,
                                                                  .unlocks_after_failure = true};
 
 /* --- the tasks, each with the step that repairs it --- */
@@ -219,7 +226,7 @@ enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error 
         compute_ct_op(&worker, &compute_rollback_operation,
                       atl_arena_format(&worker.arena, "rollback %s", worker.spec->snapname));
     ct.op.snapname = worker.spec->snapname;
-    ATL_TRY(compute_op_run(&ct.op, err));
+    ATL_TRY(compute_op_roll_back(&ct.op, worker.spec->for_good, err));
     return worker.spec->restart ? compute_ct_start_guest(&worker, err) : ATL_OK;
 }
 
@@ -268,6 +275,7 @@ enum atl_code compute_ct_preview_roll_back(struct atl_task *task, struct atl_err
                                             .volumes = previewed_ct_volumes,
                                             .runs = compute_ct_task_is_running(&worker, worker.vmid),
                                             .starts = worker.spec->restart,
+                                            .is_for_good = worker.spec->for_good,
                                             .keeps_current_as = worker.spec->keeps_current_as};
     return compute_op_preview_rollback(&view, err);
 }

@@ -53,9 +53,8 @@ enum atl_code compute_ct_step_template(struct compute_ct_task *worker, char *con
 
 /* --- to another storage --- */
 
-/* Names the volumes that an undo must keep although the file does not name them. */
-static enum atl_code describe_undo(struct compute_ct_task *worker, const char **ret_journal,
-                                   struct atl_error *err)
+enum atl_code compute_ct_describe_undo(struct compute_ct_task *worker, const char **ret_journal,
+                                       struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
     ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
@@ -123,7 +122,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     struct compute_ct_task *worker = op->worker;
     ATL_TRY(compute_ct_check_move(&worker->doc, NULL, worker->spec->move_volume,
                                   compute_ct_task_is_running(worker, worker->vmid), err));
-    return describe_undo(worker, &((struct compute_ct_op *)op)->journal, err);
+    return compute_ct_describe_undo(worker, &((struct compute_ct_op *)op)->journal, err);
 }
 
 static enum atl_code copy_volume(struct compute_op *op, Atoll__Storage__V1__CopyVolumeRequest *request,

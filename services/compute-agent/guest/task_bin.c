@@ -180,7 +180,9 @@ enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bi
     record->transit = NULL;
     atl_bin_set_state(record, needs_volume && record->n_volume == 0 ? ATL_BIN_REMOVING : ATL_BIN_KEPT);
     ATL_TRY(compute_bin_write(guest, entry, NULL, err));
-    if (!atl_bin_is_volume(record) && atl_bin_state_of(record) == ATL_BIN_KEPT)
+    if (record->snapshot != NULL && atl_bin_state_of(record) == ATL_BIN_KEPT)
+        atl_task_log(guest->task, "the state from before the rollback is in the bin as %s", record->id);
+    else if (!atl_bin_is_volume(record) && atl_bin_state_of(record) == ATL_BIN_KEPT)
         atl_task_log(guest->task, "%s %" PRIu32 " is in the bin as %s", guest->kind->label, record->vmid,
                      record->id);
     else if (record->n_volume > 0)
@@ -390,14 +392,16 @@ static enum atl_code refuse_unread(const struct examined *examined, struct atl_e
     return ATL_OK;
 }
 
-/* Counts the new volumes of a restore, as copies of the present ones on the same storages. */
-static void add_rewritten_bytes(const struct examined *examined, struct atl_arena *arena)
+/* Counts the new volumes of a restore or a rollback, as copies of the present ones on the same storages. */
+static void add_rewritten_bytes(const struct examined *examined, bool may_share_blocks,
+                                struct atl_arena *arena)
 {
     for (size_t i = 0; i < examined->count; i++) {
         Atoll__Bin__V1__VolumeFacts *facts = atl_arena_copy(arena, examined->facts[i], sizeof *facts);
         const size_t prefix = strcspn(examined->volids[i], ":") + 1;
         for (size_t k = 0; k < examined->count; k++)
-            if (strncmp(examined->volids[i], examined->volids[k], prefix) == 0)
+            if (strncmp(examined->volids[i], examined->volids[k], prefix) == 0 &&
+                !(may_share_blocks && examined->facts[k]->copy_shares_blocks))
                 facts->storage_used_bytes += examined->facts[k]->used_bytes;
         examined->facts[i] = facts;
     }
@@ -416,8 +420,8 @@ enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
     ATL_TRY(gather_facts(guest, deletion, &judged, &examined, &firewall, err));
     if (deletion->needs_all_storages && atl_bin_judge_guest(&judged) == ATL_BIN_IS_KEPT)
         ATL_TRY(refuse_unread(&examined, err));
-    if (deletion->is_rewritten)
-        add_rewritten_bytes(&examined, guest->arena);
+    if (deletion->is_rewritten || deletion->is_copied)
+        add_rewritten_bytes(&examined, deletion->is_copied, guest->arena);
     *ret_verdict =
         (struct compute_bin_verdict){.fate = atl_bin_judge_guest(&judged),
                                      .expires = atl_clock_wall_seconds() + (int64_t)judged.days * DAY_S,
@@ -487,6 +491,11 @@ static Atoll__Bin__V1__Record *begin_dropped(struct compute_guest_task *guest,
     pb_bin_transit_set_is_dropped(record->transit, true);
     if (drop->is_replaced) {
         pb_bin_record_set_config(record, (const uint8_t *)drop->before, strlen(drop->before));
+        pb_bin_record_set_snapshot(record, drop->snapshot);
+        record->has_gives_way = record->gives_way = drop->snapshot != NULL;
+        if (drop->snapshot != NULL)
+            record->identity =
+                atl_guest_identity_read(guest->file.bytes, guest->file.size, guest->vmid, guest->arena);
         return record;
     }
     record->has_config = false;
@@ -562,4 +571,29 @@ void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin 
             atl_task_warn(guest->task, "the agent completes entry %s of the bin later: %s",
                           entries->items[i].record->id, error.text);
     }
+}
+
+static enum atl_code remove_surplus_states(struct compute_guest_task *guest, struct atl_error *err)
+{
+    struct atl_bus *bus = NULL;
+    struct atl_bin bin = {0};
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    ATL_TRY(atl_bin_list_wait(bus, guest->arena, &bin, err));
+    const char *identity =
+        atl_guest_identity_read(guest->file.bytes, guest->file.size, guest->vmid, guest->arena);
+    for (struct atl_bin_entry *entry = NULL;
+         (entry = atl_bin_find_surplus_state(&bin, guest->vmid, identity)) != NULL;) {
+        atl_bin_set_state(entry->record, ATL_BIN_REMOVING);
+        ATL_TRY(atl_bin_write_wait(bus, entry, err));
+        atl_task_log(guest->task, "removing entry %s, because the bin keeps only %d states of a guest",
+                     entry->record->id, ATL_BIN_STATES_MAX);
+    }
+    return ATL_OK;
+}
+
+void compute_bin_limit_states(struct compute_guest_task *guest)
+{
+    struct atl_error error = {0};
+    if (remove_surplus_states(guest, &error) != ATL_OK)
+        atl_task_warn(guest->task, "the older states stay in the bin: %s", error.text);
 }

@@ -20,6 +20,7 @@ struct compute_bin_deletion {
     bool takes_unreferenced;
     bool purges;
     bool is_rewritten; /* for compute_bin_foresee(): a restore writes as much again beside the volumes */
+    bool is_copied;    /* for the same: the volumes stay, and the bin gets copies of them */
     bool needs_all_storages; /* for the same: it fails for an inactive storage, as the deletion does */
 };
 
@@ -53,10 +54,11 @@ ATL_MUST_CHECK enum atl_code compute_bin_foresee(struct compute_guest_task *gues
 struct compute_bin_drop {
     const char *const *volumes;
     size_t volume_count;
-    const char *before;  /* the file that names them; may be NULL */
-    const char *setting; /* where they were attached, if there is no such file */
-    bool is_replaced;    /* another guest takes the id: one entry keeps the file and all volumes */
-    const char *name;    /* of a replaced guest; may be NULL */
+    const char *before;   /* the file that names them; may be NULL */
+    const char *setting;  /* where they were attached, if there is no such file */
+    bool is_replaced;     /* another guest takes the id: one entry keeps the file and all volumes */
+    const char *name;     /* of a replaced guest; may be NULL */
+    const char *snapshot; /* a rollback to this snapshot replaces the guest's state; may be NULL */
 };
 /*
  * Records the volumes that the bin keeps, before the guest's file stops naming them. From then on, their
@@ -68,6 +70,10 @@ ATL_MUST_CHECK enum atl_code compute_bin_announce(struct compute_guest_task *gue
                                                   struct atl_bin *ret_entries, struct atl_error *err);
 /* Only warns of a failure. */
 void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin *entries);
+
+/* Removes the oldest states from before the guest's rollbacks; see atl_bin_find_surplus_state(). Only warns.
+ */
+void compute_bin_limit_states(struct compute_guest_task *guest);
 
 /* Returns the guest of an entry in transit. Its file is not read yet. */
 struct compute_guest_task compute_bin_guest_of(struct atl_task *task, const Atoll__Bin__V1__Record *record,

@@ -34,7 +34,8 @@ static enum atl_code wait_for_job(struct compute_guest_task *guest, char *job, c
         if (strcmp(reply->state, "done") == 0)
             return ATL_OK;
         if (strcmp(reply->state, "failed") == 0)
-            return atl_fail(err, ATL_E_IO, NULL, "%s: %s", label, reply->error);
+            return atl_fail(err, reply->lacks_space ? ATL_E_LIMIT : ATL_E_IO, NULL, "%s: %s", label,
+                            reply->error);
         atl_task_progress(guest->task, reply->done_percent / 100, "%s", label);
         if (compute_guest_renew_lock(guest, NULL) != ATL_OK && cancellable)
             (void)call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ImportCancel, &cancel.base, &output,
@@ -198,6 +199,24 @@ enum atl_code compute_guest_check_storage(struct compute_guest_task *guest, cons
     ATL_TRY(atl_task_call_at(guest->task, &call, guest->arena, &output, err));
     *ret_status = (const void *)output;
     return ATL_OK;
+}
+
+enum atl_code compute_guest_check_encryption(struct compute_guest_task *guest, const char *storage,
+                                             const char *node, struct atl_error *err)
+{
+    const Atoll__Storage__V1__CheckReply *status = NULL;
+    ATL_TRY(compute_guest_check_storage(guest, storage, NULL, &status, err));
+    if (!status->encrypted)
+        return ATL_OK;
+    ATL_TRY(compute_guest_check_storage(guest, storage, node, &status, err));
+    if (status->encrypted || status->reason != NULL ||
+        !status->has_encrypted) /* the caller reports the reason */
+        return ATL_OK;
+    return atl_fail(
+        err, ATL_E_STATE, "storage",
+        "storage '%s' is encrypted on this node, but not on node '%s'; encrypt it there, or migrate "
+        "the guest to another storage",
+        storage, node);
 }
 
 enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,

@@ -56,6 +56,13 @@ ATL_MUST_CHECK enum atl_code compute_guest_check_storage(struct compute_guest_ta
                                                          const char *storage, const char *node,
                                                          const Atoll__Storage__V1__CheckReply **ret_status,
                                                          struct atl_error *err);
+/*
+ * Checks that a storage that is encrypted on this node is also encrypted on the other node. A copy there
+ * would otherwise be readable, although nobody has chosen another storage. Errors: ATL_E_STATE.
+ */
+ATL_MUST_CHECK enum atl_code compute_guest_check_encryption(struct compute_guest_task *guest,
+                                                            const char *storage, const char *node,
+                                                            struct atl_error *err);
 /* Returns the free bytes that scratch space may take. Guests' thin disks may share the space. */
 uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes);
 /* True if the storage has no such room. A thick device has its space already. Waits at most a second. */

@@ -107,6 +107,9 @@ static enum atl_code survey_storages(struct compute_ct_move_op *move_op,
             is_known = strcmp(storages[k].storage, storage) == 0;
         if (!is_known)
             ATL_TRY(survey_storage(move_op, storage, &storages[target->storage_count++], err));
+        const struct compute_ct_move *move = &move_op->moves[i];
+        if (move->copy && strcmp(move->storage, storage) == 0)
+            ATL_TRY(compute_guest_check_encryption(&move_op->worker->guest, storage, move_op->target, err));
     }
     return ATL_OK;
 }

@@ -8,6 +8,7 @@
 #include "core/vm/disks.h"
 #include "core/vm/layers.h"
 #include "guest/crash.h"
+#include "guest/task_volumes.h"
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/task_vm_source.h"
@@ -260,6 +261,17 @@ static Atoll__Qemu__V1__Processor *choose_processor_question(const struct comput
     return NULL;
 }
 
+static enum atl_code check_encryption(struct compute_move_source *source, struct atl_error *err)
+{
+    for (size_t i = 0; !is_remote(source) && i < source->input.volume_count; i++) {
+        const struct compute_move_volume *volume = &source->input.volumes[i];
+        if (volume->move != COMPUTE_MOVE_NONE && strcmp(volume->storage, volume->to_storage) == 0)
+            ATL_TRY(compute_guest_check_encryption(&source->worker.guest, volume->storage,
+                                                   source->worker.spec->move->peer, err));
+    }
+    return ATL_OK;
+}
+
 /* Runs all checks before anything changes on either node. */
 static enum atl_code check_target(struct compute_move_source *source, struct atl_error *err)
 {
@@ -295,7 +307,8 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
     store_target_info(source, answer->facts);
     compute_move_match_streams(&source->input, &worker->arena, errors);
     compute_move_check(&source->input, errors);
-    return report_errors(source, errors, err);
+    ATL_TRY(report_errors(source, errors, err));
+    return check_encryption(source, err);
 }
 
 /* --- preparation --- */

@@ -69,17 +69,8 @@ enum atl_code compute_op_check(struct compute_op *op, struct atl_error *err)
     return op->operation->check(op, err);
 }
 
-enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err)
+enum atl_code compute_op_undo(struct compute_op *op, enum atl_code code)
 {
-    ATL_TRY(compute_op_check(op, err));
-    ATL_TRY(op->kind->lock(op, err));
-    compute_op_crash_at(op, "locked");
-    enum atl_code code = ATL_OK;
-    if (op->operation->work != NULL)
-        code = op->operation->work(op, err);
-    compute_op_crash_at(op, "worked");
-    if (code == ATL_OK)
-        return compute_op_settle(op, err);
     if (compute_op_is_stalled(op)) /* the agent settles the operation when the guest has been stopped */
         return code;
     struct atl_error error = {0};
@@ -87,4 +78,21 @@ enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err)
     if (compute_op_settle(op, &error) != ATL_OK)
         atl_task_warn(op->guest->task, "%s", error.text);
     return code;
+}
+
+enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err)
+{
+    ATL_TRY(compute_op_check(op, err));
+    return compute_op_run_checked(op, err);
+}
+
+enum atl_code compute_op_run_checked(struct compute_op *op, struct atl_error *err)
+{
+    ATL_TRY(op->kind->lock(op, err));
+    compute_op_crash_at(op, "locked");
+    enum atl_code code = ATL_OK;
+    if (op->operation->work != NULL)
+        code = op->operation->work(op, err);
+    compute_op_crash_at(op, "worked");
+    return code == ATL_OK ? compute_op_settle(op, err) : compute_op_undo(op, code);
 }

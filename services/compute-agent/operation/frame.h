@@ -69,6 +69,10 @@ struct compute_op {
 ATL_MUST_CHECK enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err);
 /* The first step of compute_op_run(). In a preview, it takes no lock and writes nothing. */
 ATL_MUST_CHECK enum atl_code compute_op_check(struct compute_op *op, struct atl_error *err);
+/* All other steps of compute_op_run(). */
+ATL_MUST_CHECK enum atl_code compute_op_run_checked(struct compute_op *op, struct atl_error *err);
+/* Settles an operation whose work has failed with this code, and returns the code. */
+ATL_MUST_CHECK enum atl_code compute_op_undo(struct compute_op *op, enum atl_code code);
 /* The last step of compute_op_run(), and all of a repair. It waits for a service that is restarting. */
 ATL_MUST_CHECK enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err);
 

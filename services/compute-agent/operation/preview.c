@@ -7,6 +7,7 @@
 #include "core/guest/reverts.h"
 #include "guest/keep_current.h"
 #include "guest/preview.h"
+#include "operation/rollback.h"
 #include "pure/volid.h"
 
 static bool has_volid(const char *const *volumes, const char *volid)
@@ -75,6 +76,24 @@ static enum atl_code foresee_keep_current(const struct compute_op_preview *view,
     return compute_keep_current_expiry(op->guest, &state->until, err);
 }
 
+/* Gives the present state the bin as its way back, or else the cause for which a volume does not get there.
+ */
+static enum atl_code foresee_bin(const struct compute_op_preview *view, struct atl_preview_item *state,
+                                 struct atl_error *err)
+{
+    struct compute_bin_verdict verdict = {0};
+    ATL_TRY(compute_op_foresee_rollback(view->op, view->is_for_good, &verdict, err));
+    enum atl_bin_fate fate = verdict.fate;
+    for (size_t i = 0; (fate == ATL_BIN_IS_KEPT || fate == ATL_BIN_HAS_NO_VOLUME) && i < verdict.count; i++)
+        fate = atl_bin_judge_volume(verdict.facts[i]);
+    state->cause = atl_bin_fate_to_cause(fate);
+    if (fate == ATL_BIN_IS_KEPT) {
+        state->source = "bin";
+        state->until = verdict.expires;
+    }
+    return ATL_OK;
+}
+
 enum atl_code compute_op_preview_rollback(const struct compute_op_preview *view, struct atl_error *err)
 {
     struct compute_op *op = view->op;
@@ -88,10 +107,9 @@ enum atl_code compute_op_preview_rollback(const struct compute_op_preview *view,
                                       .table = view->table,
                                       .before =
                                           compute_reverts_texts(view->table, view->config(op), guest->arena)};
-    if (view->keeps_current_as != NULL) {
-        ATL_TRY(foresee_keep_current(view, &state, err));
+    ATL_TRY((view->keeps_current_as != NULL ? foresee_keep_current : foresee_bin)(view, &state, err));
+    if (state.source != NULL)
         state.time = 0;
-    }
     atl_preview_add_removed(preview, state);
 
     op->kind->snapshot_hooks->roll_back(op);

@@ -13,7 +13,7 @@ struct compute_op_preview {
     const ProtobufCMessage *(*config)(struct compute_op *op);
     const char *const *(*volumes)(struct compute_op *op); /* all that the file names; NULL-terminated */
     /* For a rollback. */
-    bool runs, starts;
+    bool runs, starts, is_for_good;
     const char *keeps_current_as; /* may be NULL */
 };
 

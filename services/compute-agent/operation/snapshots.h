@@ -22,7 +22,8 @@ struct compute_snapshot_hooks {
     /* After an interruption, the guest may continue only when this has ended the changes of its volumes. */
     compute_op_step_fn *settle_volumes;
     compute_op_step_fn *plan_deletion, *plan_rollback; /* the last parts of their checks */
-    bool unlocks_after_failure; /* a snapshot that cannot be deleted stays, marked as incomplete */
+    compute_op_step_fn *discard_copies; /* for a kind whose unlock frees no new volumes; see rollback.h */
+    bool unlocks_after_failure;         /* a snapshot that cannot be deleted stays, marked as incomplete */
 };
 
 extern const struct compute_operation compute_snapshot_operation, compute_delete_snapshot_operation,

@@ -233,6 +233,7 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = sync->target};
     request.storage = atl_arena_strndup(guest->arena, disk->volid, strcspn(disk->volid, ":"));
+    ATL_TRY(compute_guest_check_encryption(guest, request.storage, sync->target, err));
     request.vmid = guest->vmid;
     request.network = sync->network;
     request.size_bytes = compute_replica_staged_size(disk);

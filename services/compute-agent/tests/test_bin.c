@@ -262,6 +262,45 @@ static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
     assert_null(compute_bin_entry_of("#atoll-bin 100-abcdef\nmemory: 16\n", &arena));
 }
 
+static void the_state_before_a_rollback_names_only_the_copies(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct compute_bin_copy copies[] = {{"one:vm-100-disk-0", "one:vm-100-disk-5"},
+                                              {"one:vm-100-disk-1", "one:vm-100-disk-6"},
+                                              {"one:vm-100-disk-2", "one:vm-100-disk-7"}};
+    assert_string_equal(
+        compute_bin_describe_state("#one:vm-100-disk-0\njournal: abc\nlock: rollback\nparent: old\nscsi0: "
+                                   "file=one:vm-100-disk-0,size=1G\n"
+                                   "unused0: one:vm-100-disk-1\nunused1: one:vm-100-disk-10\nvmstatestorage: "
+                                   "one\n\n[old]\nscsi0: one:vm-100-disk-0\n",
+                                   copies, ATL_COUNT(copies), &arena),
+        "#one:vm-100-disk-0\nscsi0: file=one:vm-100-disk-5,size=1G\nunused0: "
+        "one:vm-100-disk-6\nvmstatestorage: one\n"
+        "unused1: one:vm-100-disk-7\n\n");
+}
+
+static void a_guest_keeps_its_three_newest_states(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_bin bin = {0};
+    for (int i = 0; i < 6; i++) {
+        Atoll__Bin__V1__Record *record = pb_bin_record_new(&arena);
+        record->vmid = 100;
+        record->time = i;
+        pb_bin_record_set_type(record, "qemu");
+        atl_bin_set_state(record, ATL_BIN_KEPT);
+        pb_bin_record_set_snapshot(record, i == 0 ? NULL : "old");
+        pb_bin_record_set_identity(record, i == 1 ? "earlier" : "present");
+        ATL_PUSH(&arena, &bin, (struct atl_bin_entry){.record = record});
+    }
+    assert_ptr_equal(atl_bin_find_surplus_state(&bin, 100, "present"), &bin.items[2]);
+    assert_null(atl_bin_find_surplus_state(&bin, 101, "present"));
+    atl_bin_set_state(bin.items[2].record, ATL_BIN_REMOVING);
+    assert_null(atl_bin_find_surplus_state(&bin, 100, "present"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +317,8 @@ int main(void)
         cmocka_unit_test(an_owner_needs_the_right_then_and_now),
         cmocka_unit_test(a_rule_that_went_with_the_guest_counts_for_the_own_deletion),
         cmocka_unit_test(a_guest_does_not_name_a_volume_that_was_not_kept),
+        cmocka_unit_test(the_state_before_a_rollback_names_only_the_copies),
+        cmocka_unit_test(a_guest_keeps_its_three_newest_states),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,6 +76,7 @@ static enum atl_code roll_back(struct trial *trial, struct atl_error *err)
     Atoll__Guest__V1__DeleteSnapshotRequest *removal =
         ATL_GUEST_REQUEST(guest_delete_snapshot_request, node_client(call), *guest);
     pb_guest_rollback_request_set_snapname(rollback, SNAPSHOT);
+    pb_guest_rollback_request_set_for_good(rollback, true);
     pb_guest_delete_snapshot_request_set_snapname(removal, SNAPSHOT);
     if (guest->is_container) {
         ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_Rollback, rollback), err));

@@ -15,6 +15,7 @@ struct storage_usage {
     bool rolls_back_any;
     bool freezes;
     bool has_quotas;
+    bool is_encrypted;
     bool needs_lock;
     bool wipes;
     char warnings[4][160]; /* each may be empty */

@@ -120,6 +120,8 @@ static void answer_wait(struct storage_copy *copy, struct atl_request *request)
         reply.error = atl_arena_strdup(arena, copy->err.text);
     if (copy->state == STORAGE_COPY_FAILED && copy->err.code == ATL_E_ABSENT)
         pb_storage_import_wait_reply_set_absent(&reply, true);
+    if (copy->state == STORAGE_COPY_FAILED && copy->err.code == ATL_E_LIMIT)
+        pb_storage_import_wait_reply_set_lacks_space(&reply, true);
     reply.has_size_bytes = copy->state == STORAGE_COPY_DONE;
     reply.size_bytes = reply.has_size_bytes ? copy->size_bytes : 0;
     atl_request_reply(request, &reply.base);

@@ -25,6 +25,7 @@ struct clone_op {                             /* in the arena of the copy */
     const char *snapshot;
     uint64_t used_bytes;
     bool prefers_folder;
+    bool may_share_blocks;
     bool is_native; /* a snapshot of the subvolume is the copy */
     struct storage_alloc_options options;
 };
@@ -242,7 +243,7 @@ static bool can_share_blocks(const struct storage_copy *copy, const struct stora
     if (strcmp(op->storage->id, copy->storage->id) != 0 || op->volume.format != plan->volume.format)
         return false;
     if (copy->storage->type->shares_blocks)
-        return op->options.purpose == STORAGE_FOR_ROOTDIR;
+        return op->options.purpose == STORAGE_FOR_ROOTDIR || op->may_share_blocks;
     return storage_access_of(copy->storage) == STORAGE_SUBVOLUMES && op->volume.format == STORAGE_SUBVOL &&
            (op->snapshot != NULL || !source->holds_subvolumes);
 }
@@ -302,6 +303,7 @@ static void describe_clone(struct storage_copy *copy, const struct storage_volum
     op->driver = storage_driver_find(op->storage->type_name);
     op->snapshot = atl_arena_copy_text(&copy->arena, params->snapshot);
     op->prefers_folder = params->prefers_folder && strcmp(params->purpose, "rootdir") == 0;
+    op->may_share_blocks = params->may_share_blocks;
     op->options = (struct storage_alloc_options){
         .vmid = params->vmid,
         .name = atl_arena_copy_text(&copy->arena, params->name),

@@ -64,6 +64,9 @@ static void examine_volume(struct storage_job *job)
     pb_bin_volume_facts_set_is_foreign(facts, storage_alias_find(job, op->aliases) != NULL);
     pb_bin_volume_facts_set_can_rename(facts, storage_kept_can_rename(job->storage, &job->volume));
     pb_bin_volume_facts_set_wipes(facts, usage.wipes || storage_settings(job->storage)->saferemove);
+    pb_bin_volume_facts_set_copy_shares_blocks(
+        facts, job->storage->type->shares_blocks || (storage_access_of(job->storage) == STORAGE_SUBVOLUMES &&
+                                                     job->volume.format == STORAGE_SUBVOL));
     pb_bin_volume_facts_set_is_shared(facts, job->storage->shared);
     pb_bin_volume_facts_set_storage_total_bytes(facts, storage_bin_capacity(job->storage, &usage));
     pb_bin_volume_facts_set_storage_used_bytes(facts, taken > op->bin_bytes ? taken - op->bin_bytes : 0);

@@ -354,6 +354,7 @@ static void check_storage(struct storage_job *job)
         reply->free_bytes = usage.avail_bytes;
         pb_storage_check_reply_set_thin(reply, storage_plan_is_thin(job->storage, usage.is_zeroed));
         pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
+        pb_storage_check_reply_set_encrypted(reply, usage.is_encrypted);
         pb_storage_check_reply_set_takes_snapshots(reply, job->driver->adopt_snapshot != NULL);
         pb_storage_check_reply_set_stream(reply, atl_storage_type_of(job->storage->type_name)->stream);
     }

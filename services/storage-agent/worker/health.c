@@ -69,6 +69,7 @@ static struct storage_usage usage_of(const Atoll__Storage__V1__WorkerStatus *sta
                                       status->rollback != NULL && strcmp(status->rollback, "any") == 0,
                                   .freezes = status->freezes,
                                   .has_quotas = status->quotas,
+                                  .is_encrypted = status->encrypted,
                                   .needs_lock = status->needs_lock,
                                   .wipes = status->wipes,
                                   .has_clones = status->clones};

@@ -48,6 +48,7 @@ static enum atl_code pool_status(struct worker_call *call, struct atl_error *err
         return atl_fail(err, ATL_E_STATE, NULL, "the key of '%s' is not loaded; run 'zfs load-key -a'",
                         call->settings->pool);
     pb_storage_worker_status_set_quotas(call->out->status, true);
+    pb_storage_worker_status_set_encrypted(call->out->status, strcmp(key, "available") == 0);
     return worker_zfs_remember_pool(call, guid, err);
 }
 

@@ -131,6 +131,48 @@ char *compute_bin_add_unused(const char *text, const char *volid, struct atl_are
     return NULL;
 }
 
+static bool is_left_out_of_state(const char *line, struct atl_arena *arena)
+{
+    const char *key = atl_arena_strndup(arena, line, strcspn(line, ": \t\n"));
+    return atl_text_begins(key, "unused") || atl_text_begins(key, "vmstate-") ||
+           compute_list_has("parent,lock,journal,vmstate,runningmachine,runningcpu", key);
+}
+
+/* Returns the line with the copy in place of the volume that it names, or NULL if it names none of them. */
+static const char *name_copy(const char *line, const struct compute_bin_copy *copies, size_t count,
+                             struct atl_arena *arena)
+{
+    for (const char *at = line + strcspn(line, ":= \t\n"); line[0] != '#' && *at != '\n' && *at != '\0';) {
+        at += strspn(at, ":,= \t\"'");
+        const size_t length = strcspn(at, ",= \t\"'\r\n");
+        const char *word = atl_arena_strndup(arena, at, length);
+        for (size_t i = 0; atl_volid_owner(word) != 0 && i < count; i++)
+            if (atl_volid_same(word, copies[i].volid))
+                return atl_arena_format(arena, "%.*s%s%.*s\n", (int)(at - line), line, copies[i].copy,
+                                        (int)strcspn(at + length, "\n"), at + length);
+        at += length ?: *at == '\r';
+    }
+    return NULL;
+}
+
+char *compute_bin_describe_state(const char *text, const struct compute_bin_copy *copies, size_t count,
+                                 struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    for (const char *line = text; *line != '\0' && *line != '['; line = atl_text_next_line(line)) {
+        const char *changed = name_copy(line, copies, count, arena);
+        if (changed != NULL)
+            atl_buf_text(&out, changed);
+        else if (!is_left_out_of_state(line, arena))
+            atl_buf_add(&out, line, (size_t)(atl_text_next_line(line) - line));
+    }
+    char *state = atl_arena_strdup(arena, out.data ?: "");
+    for (size_t i = 0; i < count; i++) /* only a snapshot may have named the volume */
+        if (!atl_volid_named(state, strlen(state), copies[i].copy))
+            state = compute_bin_add_unused(state, copies[i].copy, arena) ?: state;
+    return state;
+}
+
 /* --- addresses --- */
 
 /* Returns the address in a line of net0 or smbios1, or NULL. */

@@ -30,6 +30,17 @@ char *compute_bin_setting_of(const char *text, const char *volid, struct atl_are
 /* Returns the text with the volume as an unused one, or NULL if no such setting is free. */
 char *compute_bin_add_unused(const char *text, const char *volid, struct atl_arena *arena);
 
+struct compute_bin_copy {
+    const char *volid;
+    const char *copy;
+};
+/*
+ * Returns the file of a guest that has the present settings, and copies in place of these volumes. The file
+ * has no snapshots, no lock, no saved memory and no other unused volumes.
+ */
+char *compute_bin_describe_state(const char *text, const struct compute_bin_copy *copies, size_t count,
+                                 struct atl_arena *arena);
+
 /* A MAC address or a system UUID, which two guests must not share. */
 struct compute_bin_address {
     const char *setting; /* NULL ends a list */

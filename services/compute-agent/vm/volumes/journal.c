@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/work.msg.h"
+#include "operation/rollback.h"
 #include "pure/array.h"
 #include "pure/text.h"
 #include "vm/hooks.h"
@@ -95,7 +96,7 @@ static struct compute_operation find_operation(const Atoll__Qemu__V1__Journal *j
     static const struct compute_operation *const known[] = {
         &compute_snapshot_operation,     &compute_delete_snapshot_operation, &compute_rollback_operation,
         &compute_vm_hibernate_operation, &compute_template_operation,        &compute_move_operation,
-        &compute_vm_handover_operation};
+        &compute_vm_handover_operation,  &compute_keep_state_operation};
     const char *name = atl_text_begins(journal->name, "vm-") ? journal->name + 3 : "";
     for (size_t i = 0; i < ATL_COUNT(known); i++)
         if (strcmp(known[i]->name, name) == 0)

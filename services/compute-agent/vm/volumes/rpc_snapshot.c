@@ -2,8 +2,10 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/volumes.msg.h"
+#include "atoll/qemu/v1/work.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/handlers.h"
+#include "guest/guest.h"
 #include "guest/keep_current.h"
 #include "pure/volid.h"
 #include "vm/volumes/rpc.h"
@@ -127,6 +129,8 @@ static void rpc_rollback(struct compute_vm_module *qemu, struct atl_request *req
         start.spec->has_start = start.spec->start = in->start;
         start.spec->has_keeps_firewall = start.spec->keeps_firewall =
             !in->has_keep_firewall || in->keep_firewall;
+        pb_qemu_work_set_for_good(start.spec,
+                                  compute_guest_skips_bin(request, in->for_good) || in->keep_current);
         (void)!compute_keep_current_plan(qemu->compute, request, in, &start.spec->keeps_current_as,
                                          &start.error);
     }

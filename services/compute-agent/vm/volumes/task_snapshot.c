@@ -7,10 +7,12 @@
 #include "guest/keep_current.h"
 #include "io/random.h"
 #include "operation/preview.h"
+#include "operation/rollback.h"
 #include "pure/foreign.h"
 #include "pure/volid.h"
 #include "vm/qmp.h"
 #include "vm/volumes/chain.h"
+#include "vm/volumes/journal.h"
 
 static const char *snapshot_name(const struct compute_vm_task *worker)
 {
@@ -309,15 +311,29 @@ enum atl_code compute_vm_task_delete_snapshot(struct atl_task *task, struct atl_
     return compute_vm_run_operation(task, &compute_delete_snapshot_operation, err);
 }
 
+/* Completes an interrupted rollback, unless its journal says that the present state was still being copied.
+ */
+static enum atl_code settle_rollback(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const enum atl_code code = compute_vm_read_config(worker, err);
+    if (code != ATL_OK)
+        return code == ATL_E_ABSENT ? ATL_OK : code;
+    const Atoll__Qemu__V1__Journal *journal = compute_vm_journal_read(&worker->file);
+    const bool was_copying = journal != NULL && strcmp(journal->name, "vm-keepstate") == 0;
+    return compute_vm_operate(worker,
+                              was_copying ? &compute_keep_state_operation : &compute_rollback_operation, err);
+}
+
 enum atl_code compute_vm_task_rollback(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     ATL_TRY(compute_vm_task_init(&worker, task, err));
-    if (worker.spec->upid == NULL)
-        ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as,
-                                     worker.spec->operation->snapname, err));
-    ATL_TRY(compute_vm_operate(&worker, &compute_rollback_operation, err));
-    return worker.spec->upid == NULL ? start_after_rollback(&worker, err) : ATL_OK;
+    if (worker.spec->upid != NULL)
+        return settle_rollback(&worker, err);
+    struct compute_op op = compute_vm_op(&worker, &compute_rollback_operation);
+    ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as, op.snapname, err));
+    ATL_TRY(compute_op_roll_back(&op, worker.spec->for_good, err));
+    return start_after_rollback(&worker, err);
 }
 
 /* --- their previews --- */
@@ -354,6 +370,7 @@ enum atl_code compute_vm_preview_rollback(struct atl_task *task, struct atl_erro
                                             .volumes = previewed_vm_volumes,
                                             .runs = compute_vm_is_active(&worker),
                                             .starts = worker.spec->start,
+                                            .is_for_good = worker.spec->for_good,
                                             .keeps_current_as = worker.spec->keeps_current_as};
     return compute_op_preview_rollback(&view, err);
 }

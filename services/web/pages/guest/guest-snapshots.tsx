@@ -88,7 +88,8 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
 export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
     const name = snapshotTitle(snapshot);
     const canKeep = isAtollAt(guest.site) && may(`/vms/${guest.vmid}`, 'VM.Snapshot');
-    const keep = { name: 'keep-current', label: t('keepCurrent'), checked: true };
+    const keep = { name: 'keep-current', label: t('keepCurrent'), checked: false };
+    const forGood = { name: 'for-good', label: t('discardCurrent'), checked: false };
     const start = { name: 'start', label: t('startAfterwards'), checked: guest.status !== 'stopped' };
     const call = (params: Params) =>
         requestGuest(guest, 'POST', '/snapshot/{snapname}/rollback', {
@@ -101,7 +102,11 @@ export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
         ...previewed({
             calls: [call],
             name: guest.name,
-            options: [...(canKeep ? [keep] : []), ...(snapshot.vmstate ? [] : [start])],
+            options: [
+                ...(canKeep ? [keep] : []),
+                ...(isAtollAt(guest.site) ? [forGood] : []),
+                ...(snapshot.vmstate ? [] : [start]),
+            ],
         }),
     });
     if (answer) await runChange(`${t('rollBack')} · ${name}`, call(Object.fromEntries(answer) as Params));

@@ -17,7 +17,10 @@ type Entry = Api['GET /cluster/bin']['out'][number];
 
 const USUAL_DAYS = 3;
 
-const nameOf = ({ vmid, name }: Entry) => (name ? `${name} (${vmid})` : String(vmid));
+function nameOf({ vmid, name, snapshot }: Entry): string {
+    const guest = name ? `${name} (${vmid})` : String(vmid);
+    return snapshot ? t('beforeRollback', { guest, snapshot }) : guest;
+}
 
 function restore(row: Entry) {
     const name = nameOf(row);

@@ -1,0 +1,25 @@
+/*
+ * A rollback that first copies the guest's present volumes into the bin (decision 0055).
+ *
+ * The copying is an operation of its own, under the rollback's lock. If it is interrupted, its repair removes
+ * the copies and leaves the guest as it was. Only when the bin has the copies does the journal name the
+ * rollback, which a repair completes.
+ */
+#ifndef COMPUTE_OPERATION_ROLLBACK_H
+#define COMPUTE_OPERATION_ROLLBACK_H
+
+#include "guest/task_bin.h"
+#include "operation/snapshots.h"
+
+extern const struct compute_operation compute_keep_state_operation;
+
+/* Says which volumes of the rollback to op->snapname the bin would keep. Changes nothing. */
+ATL_MUST_CHECK enum atl_code compute_op_foresee_rollback(struct compute_op *op, bool is_for_good,
+                                                         struct compute_bin_verdict *ret_verdict,
+                                                         struct atl_error *err);
+
+/* Runs an operation that has been set up as compute_rollback_operation. */
+ATL_MUST_CHECK enum atl_code compute_op_roll_back(struct compute_op *op, bool is_for_good,
+                                                  struct atl_error *err);
+
+#endif
