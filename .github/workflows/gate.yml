@@ -26,16 +26,16 @@ jobs:
           apt-get update && apt-get install --yes --no-install-recommends ca-certificates git python3 python3-venv
           python3 -m venv /opt/cmake && /opt/cmake/bin/pip install 'cmake==4.4.*'
           ln -s /opt/cmake/bin/cmake /opt/cmake/bin/ctest /opt/cmake/bin/cpack /usr/local/bin
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
       - name: Run the gate
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: logs
