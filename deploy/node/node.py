@@ -153,7 +153,7 @@ class Node:
         options = list(self.extra.get(service, []))
         if service == "api-gateway":
             options += ["--listen", self.listen(), "--openapi", os.path.join(self.build_dir, "gen", "openapi.json")]
-            if os.path.isdir(os.path.join(self.build_dir, "web")):  # a build without esbuild has no page
+            if os.path.isdir(os.path.join(self.build_dir, "web")):  # a build without Node.js has no page
                 options += ["--web", os.path.join(self.build_dir, "web")]
         if service in ("sdn-agent", "network-apply"):
             options += ["--interfaces", self.interfaces_file()]

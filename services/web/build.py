@@ -21,7 +21,8 @@ import catalogues  # noqa: E402
 SOURCE = Path(__file__).resolve().parent
 SCRIPT_TAG = re.compile(r'<script type="module" src="([\w./-]+\.tsx?)"></script>')
 FORMS = "forms.api.json"  # an entry point, so that it keeps a chunk of its own
-ESBUILD = ["esbuild", "--bundle", "--splitting", "--format=esm", "--minify", "--target=es2022", "--jsx=automatic",
+ESBUILD = "node_modules/esbuild/bin/esbuild"  # relative to the stage
+OPTIONS = ["--bundle", "--splitting", "--format=esm", "--minify", "--target=es2022", "--jsx=automatic",
            "--jsx-import-source=preact", "--preserve-symlinks", "--charset=utf8", "--log-level=warning",
            "--loader:.api.json=text",  # a browser parses large JSON much faster than the same data as a script
            "--entry-names=[name]-[hash]", "--chunk-names=[name]-[hash]", "--asset-names=[name]-[hash]"]
@@ -122,7 +123,7 @@ def script_of(outputs: dict[str, Any], entry: str) -> str:
 def run_esbuild(stage: Path, folder: str, arguments: list[str]) -> dict[str, Any]:
     """Returns esbuild's description of each file that it has written into the folder."""
     shutil.rmtree(stage / folder, ignore_errors=True)
-    command = [*ESBUILD, f"--outdir={folder}", f"--metafile={folder}.json", *arguments]
+    command = [ESBUILD, *OPTIONS, f"--outdir={folder}", f"--metafile={folder}.json", *arguments]
     if subprocess.run(command, cwd=stage, check=False).returncode != 0:
         sys.exit(1)
     return dict(json.loads((stage / f"{folder}.json").read_bytes())["outputs"])
@@ -201,6 +202,8 @@ def build_page(build: Path, stage: Path, modules: Path, fake: bool) -> None:
     current = fingerprint([SOURCE, build / "gen" / "web"], f"{modules} {shutil.which('brotli')}")
     if (out / "index.html").exists() and stamp.exists() and stamp.read_text(encoding="utf-8") == current:
         return
+    if not (stage / ESBUILD).exists():
+        sys.exit(f"error: {modules} has no package esbuild")
     pack_forms(stage)
     write_texts(stage)
     publish(bundle(stage, fake), out)
@@ -229,14 +232,14 @@ def lint(modules: Path) -> None:
 def pack_archive(build: Path, modules: Path) -> None:
     archive = build / "atoll-web-modules.tar.xz"
     subprocess.run(["tar", "-C", modules, "--sort=name", "--owner=0", "--group=0", "--mtime=@0", "-cJf", archive,
-                    *bundled_packages()], check=True)
+                    *bundled_packages(), "esbuild", "@esbuild"], check=True)
     print(f"Wrote {archive}")
 
 
 def run(options: argparse.Namespace) -> None:
     build = options.build_dir.resolve()
-    if options.action in ("page", "fake") and not shutil.which("esbuild"):
-        raise MissingTool("esbuild is missing")
+    if not shutil.which("node"):
+        raise MissingTool("Node.js is missing")
     modules = Path(os.path.abspath(options.modules)) if options.modules else fetch_packages(options.packages.resolve())
     if options.action == "fetch":
         return

@@ -160,7 +160,7 @@ class Builder(Tree):
     """The tree in build/debianN, which builds Atoll and can run a testbed. It is kept until its packages change."""
     SECTIONS = ("build", "run", "guest", "launcher", "cluster")
     # The page uses the npm packages that the host's build has fetched.
-    MORE = ("brotli", "ccache", "esbuild", "ovmf", "swtpm", "swtpm-tools")
+    MORE = ("brotli", "ccache", "ovmf", "swtpm", "swtpm-tools")
 
     def __init__(self, release: int) -> None:
         super().__init__(os.path.join(TOP, "build", f"debian{release}"))
