@@ -183,7 +183,12 @@ def publish(files: dict[str, bytes], out: Path) -> None:
 
 
 def bundled_packages() -> dict[str, str]:
-    return dict(json.loads((SOURCE / "package.json").read_bytes())["dependencies"])
+    """Returns the version of each package that the page contains, including the packages that those need."""
+    packages = json.loads((SOURCE / "package-lock.json").read_bytes())["packages"]
+    versions = {path.removeprefix("node_modules/"): package["version"] for path, package in packages.items()
+                if path and not package.get("dev")}
+    del versions["argparse"]  # only the command of markdown-it uses argparse
+    return versions
 
 
 def licence_notices(modules: Path) -> str:

@@ -16,7 +16,7 @@ test('notes have headings, lists, quotes, code and tables', () => {
     );
     equal(parsed('- a\n  - b\n- c\n\n3. d'), 'ul{li{p{a}ul{li{p{b}}}}li{p{c}}} ol3{li{p{d}}}');
     equal(parsed('```sh\n# *x*\n```\nafter'), 'pre{# *x*} p{after}');
-    equal(parsed('| a | b |\n|---|:-:|\n| 1 | x\\|y |'), 'table{tr{th{a}th{b}}tr{td{1}td{x|y}}}');
+    equal(parsed('| a | b |\n|---|:-:|\n| 1 | x\\|y |'), 'table{thead{tr{th{a}th{b}}}tbody{tr{td{1}td{x|y}}}}');
 });
 
 test('marks inside a line, and text that only looks like them', () => {
@@ -35,12 +35,28 @@ test('only addresses of the web and of mail become links', () => {
         '[x](javascript:alert(1))',
         '[x](/api2/json/a)',
         '[x](data:text/html,a)',
+        '[x](JaVaScRiPt:alert(1))',
+        '[x](//a.example/)',
+        '![x](data:image/png;base64,AAAA)',
+        '<javascript:alert(1)>',
+        'ftp://a.example/ and anna@ad.example.com',
         '<b onclick=a>x</b>',
+        '<script>alert(1)</script>',
     ])
         equal(parseMarkdown(text), [{ tag: 'p', children: [text] }]);
 });
 
+test('a link shows its address as typed, and contains no other link', () => {
+    equal(parsed('http://xn--80ak6aa92e.com'), 'p{a<http://xn--80ak6aa92e.com>{http://xn--80ak6aa92e.com}}');
+    equal(parsed('[wiki]: http://nas:8080'), 'p{[wiki]: a<http://nas:8080>{http://nas:8080}}');
+    equal(parsed('![](http://a.example)'), 'p{a<http://a.example>{http://a.example}}');
+    equal(parsed('[![b](http://b.example)](mailto:a@a.example)'), 'p{a<mailto:a@a.example>{b}}');
+    equal(parsed('![[b](http://b.example)](http://a.example)'), 'p{a<http://a.example>{b}}');
+    equal(parsed('[a]() ![b]()'), 'p{span{a} span{b}}');
+});
+
 test('deep nesting ends as plain text', () => {
-    equal(parsed('> '.repeat(5000)).split('blockquote').length < 12, true);
-    equal(parsed(`${'- '.repeat(5000)}x`).split('ul{').length < 12, true);
+    equal(parsed(`${'> '.repeat(5000)}x`), `${'blockquote{'.repeat(18)}${'> '.repeat(4982)}x${'}'.repeat(18)}`);
+    equal(parsed(`${'- '.repeat(5000)}x`), `${'ul{li{'.repeat(9)}${'- '.repeat(4991)}x${'}}'.repeat(9)}`);
+    equal(parsed(`${'*'.repeat(5000)}x${'*'.repeat(5000)}`), 'p{strong{x}}');
 });

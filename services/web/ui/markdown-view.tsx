@@ -1,4 +1,4 @@
-// Shows notes. The text becomes elements, never HTML.
+// Draws notes. The text becomes elements, never HTML.
 import { h, type ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { parseMarkdown, type Piece } from '../core/markdown';
@@ -12,10 +12,9 @@ function show(piece: Piece): ComponentChildren {
     if (tag === 'h') return <h3 data-level={number}>{children}</h3>;
     if (tag === 'ol') return <ol start={number}>{children}</ol>;
     if (tag === 'a') return h('a', { href, target: '_blank', rel: 'noopener noreferrer' }, children);
-    if (tag === 'table') return h('table', null, <tbody>{children}</tbody>);
     return h(tag, null, children);
 }
 
-export function Markdown({ text }: { text: string }) {
+export default function MarkdownView({ text }: { text: string }) {
     return <div class="markdown">{useMemo(() => parseMarkdown(text).map(show), [text])}</div>;
 }
