@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds the web page into BUILD/web, checks its types, lints it, or packs the npm packages that it needs."""
+"""Builds the web page into BUILD/web, checks its types, lints it, runs its unit tests, or packs its npm packages."""
 import argparse
 import contextlib
 import fcntl
@@ -225,6 +225,18 @@ def check_types(stage: Path, modules: Path) -> None:
     sys.exit(subprocess.run(["node", compiler, "--project", "tsconfig.json"], cwd=stage, check=False).returncode)
 
 
+def run_tests(stage: Path) -> None:
+    """Bundles the unit tests first, because Node.js does not resolve imports that lack a file extension."""
+    tests = [f"tests/{path.name}" for path in sorted(SOURCE.glob("tests/*.test.ts"))]
+    bundles = [f"units/{Path(test).stem}.js" for test in tests]
+    commands = [[ESBUILD, *tests, "--bundle", "--platform=node", "--format=esm", "--preserve-symlinks", "--sourcemap",
+                 "--log-level=warning", "--outdir=units"],
+                ["node", "--enable-source-maps", "--test", "--test-isolation=none", *bundles]]
+    for command in commands:
+        if subprocess.run(command, cwd=stage, check=False).returncode != 0:
+            sys.exit(1)
+
+
 def lint(modules: Path) -> None:
     commands = [["oxlint/bin/oxlint", "--deny-warnings"], ["prettier/bin/prettier.cjs", "--check", "**/*.{ts,tsx,css}"]]
     for script, *arguments in commands:
@@ -253,6 +265,8 @@ def run(options: argparse.Namespace) -> None:
         link_stage(stage, build, modules)
         if options.action == "types":
             check_types(stage, modules)
+        elif options.action == "test":
+            run_tests(stage)
         elif options.action == "lint":
             lint(modules)
         elif options.action == "archive":
@@ -266,7 +280,7 @@ def main() -> None:
     parser.add_argument("--build-dir", type=Path, required=True)
     parser.add_argument("--packages", type=Path, required=True, help="the folder in which npm installs the packages")
     parser.add_argument("--modules", help="an existing node_modules folder; npm is then not used")
-    parser.add_argument("action", choices=["page", "fake", "types", "lint", "archive", "fetch"])
+    parser.add_argument("action", choices=["page", "fake", "types", "test", "lint", "archive", "fetch"])
     options = parser.parse_args()
     try:
         run(options)

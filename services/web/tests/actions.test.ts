@@ -1,4 +1,6 @@
 // Progress, consoles, tags, the consent text, upload names, and the search by address and phrase.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { decodeConsent } from '../core/consent';
 import { cdDrives, mediumOf, withMedium } from '../core/console';
 import { idsBetween, searchResources } from '../core/filter';
@@ -7,7 +9,6 @@ import { completeRow, stateOf } from '../core/resource';
 import { beginsWords, splitPhrase } from '../core/search';
 import { parseTagStyle } from '../core/tag-style';
 import { storedName } from '../core/upload-name';
-import { equal, test } from './check';
 
 test('a line with a percentage is progress', () => {
     equal(progressOfLine('12 MiB of 48 MiB (25.0%)')?.share, 0.25);

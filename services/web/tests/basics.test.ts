@@ -1,11 +1,12 @@
 // Tests of the small files of core/.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { runEach } from '../core/bulk';
 import { encodeRequest } from '../core/request';
 import { allows } from '../core/rights';
 import { consoleLink, matchRoute } from '../core/route';
 import { mergeTasks, outcomeOf, parseUpid } from '../core/task';
 import { scaleBytes, splitDuration } from '../core/units';
-import { equal, test } from './check';
 
 test('a route decodes its parameters and needs all mandatory ones', () => {
     equal(matchRoute('/node/:node/:tab?', '/node/a%20b'), { node: 'a b' });

@@ -1,4 +1,6 @@
 // Tests of core/network/firewall.ts.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import {
     addressOfRule,
     allowingRule,
@@ -7,7 +9,6 @@ import {
     sumCounters,
     withFirewall,
 } from '../core/network/firewall';
-import { equal, test } from './check';
 
 const SSH = 'PROTO=TCP SPT=51514 DPT=22 SYN';
 

@@ -1,8 +1,9 @@
 // Tests of fleets, and of the rights of their users.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { isTaken, sourceOf } from '../core/fleet';
 import { isOnlyInAtoll } from '../core/own-places';
 import { allowsAnywhere, hasOnlyDesktopRights } from '../core/rights';
-import { equal, test } from './check';
 
 const DESKTOP = { 'VM.Audit': 1, 'VM.Console': 1, 'VM.PowerMgmt': 1 };
 

@@ -1,9 +1,10 @@
 // Tests of the pure code behind designed forms.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { findOption, searchOptions } from '../core/choice';
 import { addsToLabel, joinParts, splitInputs, spreadParts } from '../core/form-layout';
 import { restoring } from '../core/form-request';
 import type { Fields } from '../core/schema';
-import { equal, test } from './check';
 
 test('a search finds all words, and puts beginnings first', () => {
     const options = [

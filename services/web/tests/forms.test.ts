@@ -1,9 +1,10 @@
 // Tests of the pure code behind forms and the page of a guest.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { changes, commandText, opposite, slipOf, withoutSecrets } from '../core/form-request';
 import { groupOf, newDisk, ownDisks, pendingValues, sizeBytes } from '../core/guest/guest-config';
 import { differingParts, formatProperty, parseProperty } from '../core/property';
 import { fieldOf, freeSlot, type Fields } from '../core/schema';
-import { equal, test } from './check';
 
 const card: Fields = {
     model: { type: 'string', defaultKey: true, keyAlias: 'macaddr', values: ['virtio', 'e1000'] },

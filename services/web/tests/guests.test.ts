@@ -1,10 +1,11 @@
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { makeFilter } from '../core/filter';
 import { isUnpluggable } from '../core/guest/guest-config';
 import { furtherDisks, furtherInterfaces } from '../core/guest/launch';
 import { completeRow, reportsMemory } from '../core/resource';
 import { Store } from '../core/store';
 import { markOverruled, outcomeOf, type Task } from '../core/task';
-import { equal, test } from './check';
 
 test('a display name hides the name, also after a change of it, and a filter finds both', () => {
     const store = new Store();

@@ -1,6 +1,7 @@
 // Tests of core/help.ts.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { helpAddress } from '../core/help';
-import { equal, test } from './check';
 
 const table = {
     '/guest/:vmid/:tab?': 'guest.html',

@@ -1,5 +1,6 @@
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { fillIn, findText, matchLanguage, numberValues } from '../core/language';
-import { equal, test } from './check';
 
 test('the rules of the language choose a plural form', () => {
     const texts = { disks_one: 'one', disks_few: 'few', disks_other: 'other' };

@@ -1,10 +1,11 @@
 // Tests of filter, order, tree and health.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { makeFilter, searchResources, sortResources } from '../core/filter';
 import { findTrouble, totalUsage } from '../core/health';
 import { completeRow, type Resource } from '../core/resource';
 import { assignSlots } from '../core/guest/slots';
 import { groupResources, type TreeView } from '../core/tree';
-import { equal, test } from './check';
 
 const GUESTS = [
     { id: 'qemu/100', vmid: 100, name: 'Web-10', node: 'n1', status: 'running', tags: 'prod;web', cpu: 0.1 },

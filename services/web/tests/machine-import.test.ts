@@ -1,6 +1,7 @@
 // Tests of the requests that import machines.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { createParams, networksOf } from '../core/machine-import';
-import { equal, test } from './check';
 
 const MACHINE = {
     'create-args': { name: 'web', bios: 'ovmf' },

@@ -1,6 +1,7 @@
 // Tests of the parser for notes.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { parseMarkdown, type Piece } from '../core/markdown';
-import { equal, test } from './check';
 
 function outline(piece: Piece): string {
     if (typeof piece === 'string') return piece;
@@ -16,7 +17,10 @@ test('notes have headings, lists, quotes, code and tables', () => {
     );
     equal(parsed('- a\n  - b\n- c\n\n3. d'), 'ul{li{p{a}ul{li{p{b}}}}li{p{c}}} ol3{li{p{d}}}');
     equal(parsed('```sh\n# *x*\n```\nafter'), 'pre{# *x*} p{after}');
-    equal(parsed('| a | b |\n|---|:-:|\n| 1 | x\\|y |'), 'table{thead{tr{th{a}th{b}}}tbody{tr{td{1}td{x|y}}}}');
+    equal(
+        parsed('| a | b |\n|---|:-:|\n| 1 | x\\|y |'),
+        'table{thead{tr{th{a}th{b}}}tbody{tr{td{1}td{x|y}}}}',
+    );
 });
 
 test('marks inside a line, and text that only looks like them', () => {
@@ -56,7 +60,10 @@ test('a link shows its address as typed, and contains no other link', () => {
 });
 
 test('deep nesting ends as plain text', () => {
-    equal(parsed(`${'> '.repeat(5000)}x`), `${'blockquote{'.repeat(18)}${'> '.repeat(4982)}x${'}'.repeat(18)}`);
+    equal(
+        parsed(`${'> '.repeat(5000)}x`),
+        `${'blockquote{'.repeat(18)}${'> '.repeat(4982)}x${'}'.repeat(18)}`,
+    );
     equal(parsed(`${'- '.repeat(5000)}x`), `${'ul{li{'.repeat(9)}${'- '.repeat(4991)}x${'}}'.repeat(9)}`);
     equal(parsed(`${'*'.repeat(5000)}x${'*'.repeat(5000)}`), 'p{strong{x}}');
 });

@@ -1,4 +1,6 @@
 // Tests of sdn.ts, interfaces.ts and topology.ts in core/network.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { freeName, freePorts, movedAddresses, portsOf, refusedSettings } from '../core/network/interfaces';
 import { allowsBelow } from '../core/rights';
 import type { Values } from '../core/schema';
@@ -10,7 +12,6 @@ import {
     valuesOfEntry,
 } from '../core/network/sdn';
 import { bandsOf, narrowBands, plugsOf } from '../core/network/topology';
-import { equal, test } from './check';
 
 const interfaces: Values[] = [
     { iface: 'eno1', type: 'eth' },
@@ -122,8 +123,8 @@ test('a rail stops at the nodes that have it, with their uplinks and guests', ()
         ),
     ]);
     equal(stops, [
-        ['vmbr0', ['bond0', 100], null],
-        ['web', null, [101]],
+        ['vmbr0', ['bond0', 100], undefined],
+        ['web', undefined, [101]],
         ['lone', [], []],
     ]);
 });

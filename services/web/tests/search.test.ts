@@ -1,4 +1,6 @@
 // Tests of the search, of the keys, and of the rules for choices, storages and notifications.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { distinctOptions, findDefault } from '../core/choice';
 import { nameOfKey } from '../core/keys';
 import { searchManual, sectionsOf } from '../core/manual-search';
@@ -9,7 +11,6 @@ import { healthOf } from '../core/storage-health';
 import { typesIn } from '../core/storage-types';
 import { foldRow } from '../core/tabs';
 import storageTypes from '../gen/storage-types.json';
-import { equal, test } from './check';
 
 test('a word in the label ranks above a synonym', () => {
     const entries = [

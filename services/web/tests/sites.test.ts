@@ -1,11 +1,12 @@
 // Tests of the addresses of sites, of mappings, and of recovery plans.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { withPair } from '../core/pairs';
 import { resultsOfSiteLog } from '../core/progress';
 import { joinGroups, obstacleOf, spreadGroups, stateOfStep } from '../core/recovery';
 import { allowsAnywhere } from '../core/rights';
 import { apiUrl, siteOfMethod, splitAddress } from '../core/site';
 import { markOverruled } from '../core/task';
-import { equal, test } from './check';
 
 test('an address belongs to the site that it names, or else to the current one', () => {
     equal(splitAddress('/site/b/guest/100?x=1', 'c'), ['b', '/guest/100?x=1']);

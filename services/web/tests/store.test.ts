@@ -1,7 +1,8 @@
 // Tests of core/store.ts.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { effect } from '@preact/signals';
 import { Store } from '../core/store';
-import { equal, test } from './check';
 
 const WEB = { id: 'qemu/100', type: 'qemu', vmid: 100, name: 'web', status: 'running', lock: 'backup' };
 const DB = { id: 'lxc/101', type: 'lxc', vmid: 101, status: 'stopped' };

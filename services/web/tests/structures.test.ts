@@ -1,4 +1,6 @@
 // Tests of the time line, the boot order, backups, tabs and risks.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { parseGuestFile, wrapperAmong } from '../core/backup';
 import { bootOrder, moveItem } from '../core/guest/boot-order';
 import { cardOf, formatOfDisk, withMedium } from '../core/guest/guest-config';
@@ -7,7 +9,6 @@ import { completeRow } from '../core/resource';
 import { findRisks, isWarnedOf, type ClusterFacts } from '../core/risks';
 import { firstRow } from '../core/tabs';
 import { layOutTimeline } from '../core/timeline';
-import { equal, test } from './check';
 
 test('a rollback makes a branch, and a backup stands beside the tree', () => {
     const rows = layOutTimeline([
@@ -20,7 +21,7 @@ test('a rollback makes a branch, and a backup stands beside the tree', () => {
         rows.map(({ id, own, ending, passing, continues }) => [id, own, ending, passing, continues]),
         [
             ['now', 0, [], [], true],
-            ['backup', null, [], [0], false],
+            ['backup', undefined, [], [0], false],
             ['b', 1, [], [0], true],
             ['a', 0, [0, 1], [], false],
         ],
@@ -75,7 +76,7 @@ test('a backup tells its settings, and where its files begin', () => {
     equal(enters(['drive-scsi0', 'part'], '2'), '2');
     equal(
         [enters([], 'etc'), enters(['drive-scsi0', 'part'], '1', '2'), enters(['root.pxar.didx'], 'etc')],
-        [null, null, null],
+        [undefined, undefined, undefined],
     );
 });
 

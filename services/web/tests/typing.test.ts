@@ -1,6 +1,7 @@
 // Tests of core/typing.ts.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
 import { strokeFor } from '../core/typing';
-import { equal, test } from './check';
 
 test('a character is typed with the keys of the layout', () => {
     equal(
