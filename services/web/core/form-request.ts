@@ -1,5 +1,5 @@
 // Turns the content of a form into a request, into the request that undoes it, and into a command.
-import { fieldOf, type Field, type Fields, type MethodSchema, type Values } from './schema';
+import { fieldOf, isOn, type Field, type Fields, type MethodSchema, type Values } from './schema';
 import { LOCAL } from './site';
 
 /** Returns the values that are set. */
@@ -22,6 +22,11 @@ export function changes(fields: Fields, before: Values, after: Values): Values {
         else request[name] = field.type === 'string' ? '' : String(Number(field.default ?? 0));
     }
     return cleared.length > 0 ? { ...request, delete: cleared.join(',') } : request;
+}
+
+/** Returns the value of a switch after a click. A switch that returns to its default stays unset, if it was unset. */
+export function switchValue(field: Field, clicked: string, stored = ''): string {
+    return stored === '' && isOn(clicked) === isOn(field.default) ? '' : clicked;
 }
 
 /** Returns the parameters that take a change back, or undefined if it replaced a secret, which nobody can read. */

@@ -1,7 +1,7 @@
 // Tests of the pure code behind forms and the page of a guest.
 import { deepStrictEqual as equal } from 'node:assert';
 import { test } from 'node:test';
-import { changes, commandText, opposite, slipOf, withoutSecrets } from '../core/form-request';
+import { changes, commandText, opposite, slipOf, switchValue, withoutSecrets } from '../core/form-request';
 import { groupOf, newDisk, ownDisks, pendingValues, sizeBytes } from '../core/guest/guest-config';
 import { differingParts, formatProperty, parseProperty } from '../core/property';
 import { fieldOf, freeSlot, type Fields } from '../core/schema';
@@ -131,4 +131,14 @@ test('only a certain slip keeps a form from sending', () => {
         'needsInteger',
         '',
     ]);
+});
+
+test('a switch sends a value only if the user changes it', () => {
+    const sent = (isDefaultOn: boolean, clicked: string, stored = '') => {
+        const ksm = { type: 'boolean', default: isDefaultOn } as const;
+        return changes({ ...deleting, ksm }, { ksm: stored }, { ksm: switchValue(ksm, clicked, stored) });
+    };
+    equal([sent(false, '1'), sent(false, '0')], [{ ksm: '1' }, {}]);
+    equal([sent(true, '0'), sent(true, '1')], [{ ksm: '0' }, {}]);
+    equal([sent(false, '0', '1'), sent(false, '1', '1')], [{ ksm: '0' }, {}]);
 });

@@ -48,6 +48,7 @@ import {
 } from './create-preset';
 import { findRefusedSource, refusalNote } from '../storage/download-allow';
 import { memoryBytes } from '../guest/guest-describe';
+import { ksmBox } from '../guest/guest-ksm';
 import { followLaunch } from '../guest/guest-launch';
 
 const PASSWORD_LENGTH = 16;
@@ -422,7 +423,11 @@ function Form(given: Omit<Facts, 'previews'>) {
             }}
             {...textsOf(facts)}
             {...further}
-            controls={{ ...further.controls, unprivileged: unprivilegedBox }}
+            controls={{
+                ...further.controls,
+                unprivileged: unprivilegedBox,
+                'allow-ksm': (input, { pool }) => ksmBox(input, pool),
+            }}
             notes={(values, set) => notesOf(facts, values, set)}
             send={(params, values) => launch(facts, method, params, values)}
             result={() => null} // the guest's page reports the end, not a notice

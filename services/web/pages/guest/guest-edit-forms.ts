@@ -13,6 +13,7 @@ import { t } from '../../texts/hardware';
 import { bootForm } from './guest-boot-order';
 import { addressOf, fieldsOf, methodOf } from './guest-config';
 import { memoryBytes, partsIn } from './guest-describe';
+import { ksmBox } from './guest-ksm';
 
 type Design = Partial<FormSpec>;
 
@@ -72,9 +73,10 @@ function processorForm(guest: Guest): Design {
     };
 }
 
-function memoryForm(guest: Guest): Design {
+function memoryForm(guest: Guest, config: Values): Design {
     return {
         only: MEMORY,
+        controls: { 'allow-ksm': (input) => ksmBox(input, guest.pool, config['allow-ksm']) },
         help: { memory: '', balloon: t('balloonHelp'), shares: t('sharesHelp') },
         notes: ({ memory }) => [memoryNote(guest.node, memoryBytes(memory))],
     };
@@ -197,7 +199,7 @@ export function deviceInputs(guest: Guest, name: string, config: Values, bridges
 /** `name` is a setting. The settings of the processor share one form, and so do those of the memory. */
 export function editForm(guest: Guest, name: string, config: Values, bridges: Values[]): Design {
     if (PROCESSOR.includes(name)) return processorForm(guest);
-    if (MEMORY.includes(name)) return memoryForm(guest);
+    if (MEMORY.includes(name)) return memoryForm(guest, config);
     if (name === 'boot') return bootForm(guest, config);
     return isDisk(name) ? diskForm(guest, name, config) : deviceInputs(guest, name, config, bridges);
 }
