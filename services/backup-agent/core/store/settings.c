@@ -158,8 +158,13 @@ enum atl_code backup_change_settings(const struct atl_message *table, ProtobufCM
 
 const char *backup_verify_schedule(const Atoll__Datastore__V1__Store *store)
 {
-    /* A provider charges for each byte that a verification downloads. */
-    return store->settings->verify_schedule ?: backup_is_in_bucket(store) ? NULL : "weekly";
+    if (store->settings->verify_schedule != NULL)
+        return store->settings->verify_schedule;
+    /* A provider charges for each byte that a verification downloads, and only the writer can repair a
+     * bucket. */
+    if (backup_is_in_bucket(store))
+        return backup_is_read_only(store) ? NULL : "monthly";
+    return "weekly";
 }
 
 bool backup_is_due(const char *schedule, int64_t since, int64_t now, atl_zone_fn *zone)

@@ -181,6 +181,11 @@ static void a_store_verifies_and_a_bucket_gets_nothing_plain_by_default(ATL_UNUS
     Atoll__Datastore__V1__Store store = pb_datastore_store();
     store.settings = &settings;
     assert_true(backup_is_due(backup_verify_schedule(&store), 0, 8 * 86400, NULL));
+    Atoll__Datastore__V1__Backend backend = pb_datastore_backend();
+    Atoll__Datastore__V1__Location location = pb_datastore_location();
+    location.backend = &backend;
+    store.location = &location;
+    assert_true(backup_is_due(backup_verify_schedule(&store), 0, 32 * 86400, NULL));
     pb_datastore_settings_set_verify_schedule(&settings, "never");
     assert_false(backup_is_due(backup_verify_schedule(&store), 0, 800 * 86400, NULL));
 

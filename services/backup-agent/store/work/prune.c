@@ -1,8 +1,11 @@
 /* Removes the snapshots that a retention does not keep. */
 #include "core/store/marks.h"
+#include "io/loop.h"
 #include "io/zone.h"
 #include "pure/text.h"
 #include "store/work/work.h"
+
+enum { CLOCK_SKEW_S = 3600 };
 
 /* A snapshot whose manifest cannot be read counts as damaged. */
 static void read_marks(const struct backup_store *store, const struct backup_ref *ref,
@@ -25,21 +28,25 @@ enum atl_code backup_prune_plan(const struct backup_store *store, const struct b
     const struct backup_refs *snapshots = &ret_plan->snapshots;
     struct atl_retained *marks = atl_arena_array(arena, struct atl_retained, snapshots->count + 1);
     bool *finished = atl_arena_array(arena, bool, snapshots->count + 1);
+    const int64_t latest = atl_clock_wall_seconds() + CLOCK_SKEW_S;
     for (size_t i = 0; i < snapshots->count; i++) {
         int64_t time = snapshots->items[i].snapshot.time;
         finished[i] = backup_snapshot_is_finished(store, &snapshots->items[i]);
         marks[i].local_time = time + atl_zone_offset(time);
         read_marks(store, &snapshots->items[i], arena, &marks[i]);
-        /* An unfinished snapshot must not take the place of a finished one. */
-        marks[i].protected = !finished[i] || backup_snapshot_is_protected(store, &snapshots->items[i]);
+        /*
+         * An unfinished snapshot must not take the place of a finished one. Nor must one from the future,
+         * because the client chooses the time, and could fill all periods of the retention at once.
+         */
+        marks[i].protected =
+            !finished[i] || time > latest || backup_snapshot_is_protected(store, &snapshots->items[i]);
     }
     atl_retention_apply(retention, marks, snapshots->count);
     bool has_newer = false;
     for (size_t i = 0; i < snapshots->count; i++) {
-        if (!finished[i]) {
-            marks[i].protected = backup_snapshot_is_protected(store, &snapshots->items[i]);
+        marks[i].protected = marks[i].protected && backup_snapshot_is_protected(store, &snapshots->items[i]);
+        if (!finished[i])
             marks[i].keep = marks[i].protected || !has_newer || atl_retention_keeps_all(retention);
-        }
         has_newer = has_newer || finished[i];
     }
     ret_plan->marks = marks;

@@ -68,8 +68,9 @@ export function Traffic({ row }: { row: Row }) {
 
 const complianceNote = (mode: unknown) => mode === 'compliance' && { text: t('complianceNote') };
 
-/** Only a store in a folder verifies itself without a schedule. */
 export const folderDefaults = (): Values => ({ 'verify-schedule': storeWords('weekly') });
+const bucketDefaults = (row: Row): Values =>
+    isReadOnly(row) ? {} : { 'verify-schedule': storeWords('monthly') };
 
 export function editStore(row: Row): Partial<FormSpec> {
     const first = [
@@ -82,7 +83,7 @@ export function editStore(row: Row): Partial<FormSpec> {
     ];
     return {
         first,
-        effective: isInBucket(row) ? {} : folderDefaults(),
+        effective: isInBucket(row) ? bucketDefaults(row) : folderDefaults(),
         absent: () => absentFor(row),
         notes: () => [complianceNote(row['lock-mode'])],
     };
@@ -143,7 +144,7 @@ export function BucketForm({ node }: { node: string }) {
                     needed={() => ['backend.client', 'backend.bucket']}
                     choices={{ 'backend.client': rows.map((row) => toText(row.id)) }}
                     suggestions={(values) => ({ 'backend.bucket': bucketsOf(values)?.data ?? [] })}
-                    effective={(values) => ({ 'store-prefix': values.store ?? '' })}
+                    effective={(values) => ({ ...bucketDefaults(values), 'store-prefix': values.store ?? '' })}
                     controls={{ 'read-only': (input) => <Radios {...input} options={purposes} /> }}
                     notes={(values) => [
                         rows.length === 0 && { text: t('needsEndpoint'), blocks: true, cure },
