@@ -12,6 +12,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 import zipfile
 from http.client import IncompleteRead
@@ -345,11 +346,27 @@ class BackupStore(unittest.TestCase):
         self.assertEqual(client.back_up("100", NOON + 1, disk), 1)
         self.assertEqual(client.restore("100", NOON), disk)
 
-    def test_a_new_storage_warns_that_it_lacks_the_key(self) -> None:
-        self.create("locked").back_up("100", NOON, b"secret", key=bytes(32))
-        self.addCleanup(self.env.rest.delete, "/storage/locked", force=1)
+    def test_a_new_storage_without_the_key_takes_no_plain_backups(self) -> None:
+        rest, client = self.env.rest, self.create("locked")
+        client.back_up("100", NOON, b"secret", key=bytes(32))
+        client.back_up("101", NOON + 1, b"public")
+        self.addCleanup(rest.delete, "/storage/locked", force=1)
         shown = self.env.atoll("datastore", "connect", "locked", "--storage", "locked")
-        self.assertRegex(shown.stdout + shown.stderr, "WARN: .*new backups are not encrypted")
+        self.assertRegex(shown.stdout + shown.stderr, "WARN: .*new backups fail")
+        rest.wait(rest.post(self.env.path("qemu"), vmid=190))
+        self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 190))))
+        with self.assertRaisesRegex(TaskError, "set encryption-key"):
+            rest.wait(rest.post(self.env.path("vzdump"), vmid=190, storage="locked"))
+        rest.put("/storage/locked", delete="encryption-key")
+        rest.wait(rest.post(self.env.path("vzdump"), vmid=190, storage="locked"))
+
+    def test_snapshots_from_the_future_push_no_others_out(self) -> None:
+        client, tomorrow = self.create("flooded"), int(time.time()) + DAY
+        times = [NOON, NOON + DAY, NOON + 2 * DAY, tomorrow, tomorrow + DAY]
+        for when in times:
+            client.back_up("100", when, b"data")
+        self.task("flooded", "prune", prune_backups="keep-daily=2")
+        self.assertEqual(client.times("100"), times[1:])
 
     def test_pruning_after_a_backup_skips_only_the_snapshot_that_a_restore_reads(self) -> None:
         client, rest = self.create("busy"), self.env.rest

@@ -37,15 +37,18 @@ static void add_present_guest(const char *path, const struct atl_file *file, voi
     storage_present_guests_add(&search->found, guest, arena);
 }
 
-static void add_deleted(struct guest_search *search, const char *identity, int64_t time, bool is_in_bin)
+/* vmid 0: the guest is in the bin. */
+static void add_deleted(struct guest_search *search, const struct atl_former_guest *former, uint32_t vmid)
 {
     struct atl_arena *arena = &search->job->arena;
-    if (identity == NULL)
+    if (former->identity == NULL)
         return;
     Atoll__Storage__V1__DeletedGuest *guest = pb_storage_deleted_guest_new(arena);
-    guest->identity = atl_arena_strdup(arena, identity);
-    guest->time = time;
-    pb_storage_deleted_guest_set_is_in_bin(guest, is_in_bin);
+    guest->identity = atl_arena_strdup(arena, former->identity);
+    guest->time = former->time;
+    pb_storage_deleted_guest_set_is_in_bin(guest, vmid == 0);
+    pb_storage_deleted_guest_set_vmid(guest, vmid);
+    pb_storage_deleted_guest_set_since(guest, former->since);
     storage_deleted_guests_add(&search->found, guest, arena);
 }
 
@@ -53,12 +56,13 @@ static void add_former_guests(const char *path, const struct atl_file *file, voi
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     struct guest_search *search = user;
-    if (search->vmid != 0 && atl_retired_vmid(path) != search->vmid)
+    const uint32_t vmid = atl_retired_vmid(path);
+    if (vmid == 0 || (search->vmid != 0 && vmid != search->vmid))
         return;
     const struct atl_retired record = atl_retired_read(file->bytes, &scratch);
     for (size_t i = 0; i < record.guests.count; i++) {
         const struct atl_former_guest former = atl_former_guest_read(record.guests.items[i], &scratch);
-        add_deleted(search, former.identity, former.time, false);
+        add_deleted(search, &former, vmid);
     }
 }
 
@@ -68,9 +72,10 @@ static void add_binned_guests(struct guest_search *search)
     const struct atl_bin bin = atl_bin_from_cache(search->job->agent->tree_cache, &scratch);
     for (size_t i = 0; i < bin.count; i++) {
         const Atoll__Bin__V1__Record *record = bin.items[i].record;
-        if (!atl_bin_is_volume(record) && record->config.len > 0)
-            add_deleted(search, atl_guest_identity_read(record->config.data, record->config.len, 0, &scratch),
-                        record->time, true);
+        if (atl_bin_is_volume(record) || record->config.len == 0)
+            continue;
+        const char *identity = atl_guest_identity_read(record->config.data, record->config.len, 0, &scratch);
+        add_deleted(search, &(struct atl_former_guest){.identity = identity, .time = record->time}, 0);
     }
 }
 
@@ -98,6 +103,8 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     const struct storage_backup_origin origin = storage_backup_origin_of(&backups->guests, &backup);
     if (backups->only_former && !origin.is_former)
         return true;
+    if (!backups->only_former) /* a time is too weak a proof to remove all backups of a guest */
+        backup.identity = origin.identity;
 
     struct tm local;
     struct atl_archive_name name;

@@ -154,21 +154,23 @@ static void choose_namespace(struct storage_job *job, const struct storage_defin
             change->default_namespace, error.text);
 }
 
+/* Without the key, the settings get only its fingerprint. Backups then fail, and none is sent in clear text.
+ */
 static enum atl_code continue_encryption(struct storage_job *job, struct storage_server_change *change,
                                          const char *fingerprint)
 {
-    const char *key = storage_key_find(job->config.keyring, fingerprint);
+    const char *key = fingerprint != NULL ? storage_key_find(job->config.keyring, fingerprint) : NULL;
     if (key == NULL) {
-        change->warning =
-            atl_arena_format(&job->arena,
-                             "the newest backup is encrypted with the key %s, which this cluster does not "
-                             "have; until you set encryption-key, it cannot be restored, and any new backups "
-                             "are not encrypted",
-                             fingerprint);
+        change->settings->encryption_key = atl_arena_strdup(&job->arena, fingerprint ?: "1");
+        change->warning = atl_arena_format(
+            &job->arena,
+            "backups there are encrypted with the key %s, which this cluster does not have; new backups fail "
+            "until you set encryption-key, or delete that setting to stop encrypting",
+            fingerprint ?: "(unknown)");
         return ATL_OK;
     }
     change->warning = atl_arena_format(
-        &job->arena, "the storage encrypts with the key of its newest backup, %s", fingerprint);
+        &job->arena, "the storage encrypts with the key of its newest encrypted backup, %s", fingerprint);
     return set_key(job, change, key);
 }
 
@@ -196,10 +198,7 @@ enum atl_code storage_server_probe(struct storage_job *job, struct storage_serve
         find_newest(job, &storage, ns == NULL ? change->settings->namespace_ : NULL, &newest) != ATL_OK ||
         newest.encrypted == NULL)
         return ATL_OK;
-    if (newest.encrypted == newest.any)
-        return continue_encryption(job, change, newest.any->fingerprint ?: "(unknown)");
-    change->warning = "some backups there are encrypted, but new ones are not until you set encryption-key";
-    return ATL_OK;
+    return continue_encryption(job, change, newest.encrypted->fingerprint);
 }
 
 /* --- the transaction --- */

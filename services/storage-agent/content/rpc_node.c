@@ -338,7 +338,9 @@ static void mark_former(struct storage_job *job, Atoll__Storage__V1__ListContent
         Atoll__Storage__V1__ContentRow *row = reply->entry[i];
         const struct storage_backup backup = {
             .vmid = row->vmid, .identity = row->identity, .time = row->ctime};
-        const struct storage_backup_origin origin = storage_backup_origin_of(&guests, &backup);
+        const struct storage_backup_origin origin = atl_text_is(row->content, "backup")
+                                                        ? storage_backup_origin_of(&guests, &backup)
+                                                        : (struct storage_backup_origin){0};
         row->has_former = row->former = origin.is_former;
         if (!content->latest || !origin.is_former || !origin.is_of_other)
             reply->entry[kept++] = row;
@@ -370,13 +372,13 @@ static void on_content_listed(struct storage_job *job)
     Atoll__Storage__V1__ListContentReply *reply = pb_storage_list_content_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__ContentRow *, content->count + 1);
     struct storage_inventory *owners = NULL;
-    bool has_identity = false;
+    bool has_backup = false;
     for (size_t i = 0; i < content->count; i++) {
-        has_identity = has_identity || content->rows[i]->identity != NULL;
+        has_backup = has_backup || atl_text_is(content->rows[i]->content, "backup");
         if (may_list(job, i, &owners))
             reply->entry[reply->n_entry++] = content->rows[i];
     }
-    if (has_identity)
+    if (has_backup)
         mark_former(job, reply);
     if (content->latest)
         keep_latest(reply);

@@ -19,17 +19,38 @@ void storage_present_guests_add(struct storage_present_guests *guests,
         atl_map_put(&guests->by_key, guest->identity, guest, arena);
 }
 
+/* The deleted guests of one id. */
+struct tenure {
+    const Atoll__Storage__V1__DeletedGuest *guest;
+    const struct tenure *next;
+};
+
 void storage_deleted_guests_add(struct storage_present_guests *guests,
                                 Atoll__Storage__V1__DeletedGuest *guest, struct atl_arena *arena)
 {
+    const char *id = atl_arena_format(arena, "%" PRIu32, guest->vmid);
+    ATL_PUSH(arena, &guests->deleted, guest);
+    if (guest->vmid != 0) {
+        const struct tenure tenure = {guest, atl_map_get(&guests->deleted.by_id, id)};
+        atl_map_put(&guests->deleted.by_id, id, atl_arena_copy(arena, &tenure, sizeof tenure), arena);
+    }
     Atoll__Storage__V1__DeletedGuest *known = atl_map_get(&guests->deleted.by_identity, guest->identity);
     if (known == NULL) {
-        ATL_PUSH(arena, &guests->deleted, guest);
-        atl_map_put(&guests->deleted.by_identity, guest->identity, guest, arena);
+        atl_map_put(&guests->deleted.by_identity, guest->identity,
+                    atl_arena_copy(arena, guest, sizeof *guest), arena);
         return;
     }
     known->time = known->time > guest->time ? known->time : guest->time;
     known->has_is_in_bin = known->is_in_bin = known->is_in_bin || guest->is_in_bin;
+}
+
+/* Returns the identity of the deleted guest that had the id at that time, or NULL. */
+static const char *find_identity_at(const struct tenure *tenures, int64_t time)
+{
+    for (const struct tenure *at = tenures; at != NULL; at = at->next)
+        if (at->guest->since < time && time <= at->guest->time)
+            return at->guest->identity;
+    return NULL;
 }
 
 struct storage_backup_origin storage_backup_origin_of(const struct storage_present_guests *guests,
@@ -38,15 +59,19 @@ struct storage_backup_origin storage_backup_origin_of(const struct storage_prese
     char id[ATL_NUMBER_MAX];
     (void)atl_uint_to_text(backup->vmid, id);
     const Atoll__Storage__V1__PresentGuest *holder = atl_map_get(&guests->by_key, id);
+    const struct tenure *tenures = atl_map_get(&guests->deleted.by_id, id);
+    const char *identity = backup->identity ?: find_identity_at(tenures, backup->time);
     if (holder == NULL)
         return (struct storage_backup_origin){
-            .is_former = atl_map_get(&guests->deleted.by_identity, backup->identity) != NULL};
+            .is_former = atl_map_get(&guests->deleted.by_identity, identity) != NULL,
+            .identity = identity != NULL || tenures == NULL ? identity : "unrecorded"};
 
-    const enum atl_guest_match match = atl_guest_identity_compare(backup->identity, holder->identity);
+    const enum atl_guest_match match = atl_guest_identity_compare(identity, holder->identity);
     return (struct storage_backup_origin){.is_former = match == ATL_GUEST_OTHER,
                                           .is_of_other =
                                               match == ATL_GUEST_OTHER ||
-                                              (match == ATL_GUEST_UNSURE && backup->time <= holder->time)};
+                                              (match == ATL_GUEST_UNSURE && backup->time <= holder->time),
+                                          .identity = identity};
 }
 
 void storage_prune_spare_living(const struct storage_present_guests *guests, struct storage_backup *backups,

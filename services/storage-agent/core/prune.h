@@ -32,7 +32,7 @@ struct storage_present_guests {
         Atoll__Storage__V1__DeletedGuest **items;
         size_t count;
         size_t capacity;
-        struct atl_map by_identity;
+        struct atl_map by_identity, by_id;
     } deleted;
 };
 void storage_deleted_guests_add(struct storage_present_guests *guests,
@@ -40,9 +40,11 @@ void storage_deleted_guests_add(struct storage_present_guests *guests,
 void storage_present_guests_add(struct storage_present_guests *guests,
                                 Atoll__Storage__V1__PresentGuest *guest, struct atl_arena *arena);
 
+/* A backup without an identity belongs to the guest that had its id at its time, as for the rights on it. */
 struct storage_backup_origin {
     bool is_former;   /* this cluster has deleted its guest, or a guest with another identity has the id */
-    bool is_of_other; /* than the guest that has the id now; for a backup without an identity, by its time */
+    bool is_of_other; /* than the guest that has the id now */
+    const char *identity; /* for the retention, which handles each one by itself; NULL: unknown */
 };
 struct storage_backup_origin storage_backup_origin_of(const struct storage_present_guests *guests,
                                                       const struct storage_backup *backup);

@@ -119,10 +119,11 @@ enum atl_code storage_key_for_backups(const struct storage_definition *storage, 
     if (key != NULL ? storage_key_fingerprint(key, fingerprint, NULL) == ATL_OK
                     : storage_settings(storage)->encryption_key == NULL)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL,
-                    "storage '%s' encrypts its backups, but " STORAGE_SECRETS
-                    "%s.enc is missing or damaged; set encryption-key again",
-                    storage->id, storage->id);
+    return atl_fail(
+        err, ATL_E_STATE, NULL,
+        "storage '%s' encrypts its backups, but " STORAGE_SECRETS
+        "%s.enc is missing or damaged; set encryption-key, or delete that setting to stop encrypting",
+        storage->id, storage->id);
 }
 
 const char *storage_namespace_of(const char *corosync_conf, const char *node, struct atl_arena *arena)

@@ -104,6 +104,33 @@ static void only_a_guest_that_is_gone_everywhere_loses_its_backups(ATL_UNUSED vo
         assert_int_equal(backups[i].mark, i == 0 ? STORAGE_KEEP : STORAGE_PROTECTED);
 }
 
+static void a_backup_without_an_identity_belongs_to_the_guest_of_its_time(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_present_guests guests = {0};
+    for (int64_t i = 0; i < 2; i++) {
+        Atoll__Storage__V1__DeletedGuest *guest = pb_storage_deleted_guest_new(&arena);
+        guest->identity = atl_arena_strdup(&arena, i == 0 ? OF_ANN : OF_BEN);
+        guest->vmid = 100;
+        guest->since = 50 * i;
+        guest->time = 50 * (i + 1);
+        storage_deleted_guests_add(&guests, guest, &arena);
+    }
+    const struct storage_backup first = {.vmid = 100, .time = 50}, second = {.vmid = 100, .time = 51};
+    assert_string_equal(storage_backup_origin_of(&guests, &first).identity, OF_ANN);
+    assert_string_equal(storage_backup_origin_of(&guests, &second).identity, OF_BEN);
+    assert_true(storage_backup_origin_of(&guests, &first).is_former);
+    assert_false(
+        storage_backup_origin_of(&guests, &(struct storage_backup){.vmid = 100, .time = 101}).is_former);
+
+    Atoll__Storage__V1__PresentGuest *restored = pb_storage_present_guest_new(&arena);
+    restored->vmid = 100;
+    restored->identity = atl_arena_strdup(&arena, OF_BEN);
+    storage_present_guests_add(&guests, restored, &arena);
+    assert_true(storage_backup_origin_of(&guests, &first).is_of_other);
+    assert_false(storage_backup_origin_of(&guests, &second).is_of_other);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -111,6 +138,7 @@ int main(void)
         cmocka_unit_test(the_owners_of_a_record_are_those_of_its_last_guest),
         cmocka_unit_test(a_backup_matches_only_a_guest_with_its_pool_and_its_rules),
         cmocka_unit_test(only_a_guest_that_is_gone_everywhere_loses_its_backups),
+        cmocka_unit_test(a_backup_without_an_identity_belongs_to_the_guest_of_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
