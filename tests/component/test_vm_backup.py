@@ -298,9 +298,10 @@ class VmBackup(VmCase):
         self.write(145, "scsi0", "-P 1 0 20M")
         self.back_up(145, "vault")
         self.assertIn("scsi0: incremental", self.back_up(145, "vault"))
-        for size in ("19M", "8M"):  # inside the last chunk with data, and between two chunks
+        # The cuts lie inside the last chunk with data, and between two chunks.
+        for size, preallocation in (("19M", "off"), ("8M", "off"), ("4M", "full")):
             run("qemu-img", "resize", "--shrink", self.disk(145, "scsi0"), size)
-            run("qemu-img", "resize", self.disk(145, "scsi0"), "32M")
+            run("qemu-img", "resize", f"--preallocation={preallocation}", self.disk(145, "scsi0"), "32M")
             self.assertIn("scsi0: full", self.back_up(145, "vault"))
             self.restore(146, "vault", 145, force=1)
             self.assert_same(self.disk(145, "scsi0"), self.disk(146, "scsi0"))

@@ -129,9 +129,9 @@ static enum atl_code scan_export(const struct backup_image_disk *disk, struct sc
     return ATL_OK;
 }
 
-static void scan_file(int fd, uint64_t offset, const struct scan *scan)
+static void scan_file(int fd, const struct scan *scan)
 {
-    for (uint64_t at = offset; at < scan->size_bytes;) {
+    for (uint64_t at = 0; at < scan->size_bytes;) {
         off_t start = lseek(fd, (off_t)at, SEEK_DATA);
         if (start < 0 && errno == ENXIO)
             return;
@@ -150,31 +150,23 @@ static bool *new_flags(const struct backup_image_disk *disk, struct atl_arena *a
     return atl_arena_array(arena, bool, disk->spec->size_bytes / BACKUP_IMAGE_CHUNK + 1);
 }
 
-// NOLINTNEXTLINE(readability-non-const-parameter): the scan writes the flags
-enum atl_code backup_image_disk_map_range(const struct backup_image_disk *disk, uint64_t start, uint64_t end,
-                                          bool *has_data, struct atl_error *err)
+enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_arena *arena,
+                                    struct atl_error *err)
 {
+    disk->has_data = new_flags(disk, arena);
     struct scan scan = {.context = LIBNBD_CONTEXT_BASE_ALLOCATION,
                         .flag = LIBNBD_STATE_ZERO,
-                        .chunks = has_data,
-                        .size_bytes = end,
-                        .reached = start};
+                        .chunks = disk->has_data,
+                        .size_bytes = disk->spec->size_bytes};
     if (disk->nbd == NULL) {
-        scan_file(disk->spec->fd, start, &scan);
+        scan_file(disk->spec->fd, &scan);
         return ATL_OK;
     }
     enum atl_code code = scan_export(disk, &scan, err);
     /* This comes second: a cluster that the view has wrongly reported as zero was saved before that. */
     if (disk->spec->has_scratch_fd)
-        scan_file(disk->spec->scratch_fd, start, &scan);
+        scan_file(disk->spec->scratch_fd, &scan);
     return code;
-}
-
-enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_arena *arena,
-                                    struct atl_error *err)
-{
-    disk->has_data = new_flags(disk, arena);
-    return backup_image_disk_map_range(disk, 0, disk->spec->size_bytes, disk->has_data, err);
 }
 
 enum atl_code backup_image_disk_changes(const struct backup_image_disk *disk, struct atl_arena *arena,

@@ -47,9 +47,6 @@ ATL_MUST_CHECK enum atl_code backup_image_disk_open(struct backup_image_disk *di
 /* Fills has_data. Call it before the first read. */
 ATL_MUST_CHECK enum atl_code backup_image_disk_map(struct backup_image_disk *disk, struct atl_arena *arena,
                                                    struct atl_error *err);
-/* Sets the flags of the chunks with data in a range. `has_data` has one flag for each chunk of the disk. */
-ATL_MUST_CHECK enum atl_code backup_image_disk_map_range(const struct backup_image_disk *disk, uint64_t start,
-                                                         uint64_t end, bool *has_data, struct atl_error *err);
 /* Reads a chunk, and leaves it readable. */
 ATL_MUST_CHECK enum atl_code backup_image_disk_peek(const struct backup_image_disk *disk, uint64_t offset,
                                                     void *data, size_t size, struct atl_error *err);

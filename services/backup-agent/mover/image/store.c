@@ -66,37 +66,26 @@ struct tail {
 };
 
 /*
- * Shrinking an image and growing it again erases its end, and marks nothing in the bitmap. Behind the cut,
- * each chunk that is not dirty is then a hole. So this compares those chunks with the previous backup, from
- * the end up to the first one with data, which may hold the cut. Errors: CONFLICT one differs.
+ * Shrinking an image and growing it again erases its end, and marks nothing in the bitmap. So this reads the
+ * last chunk that is not dirty and has data in the previous backup. A cut that erases any such data also
+ * erases that of this chunk. Errors: CONFLICT the chunk differs.
  */
 static enum atl_code check_tail(const struct tail *tail, struct atl_error *err)
 {
-    enum { WINDOW_CHUNKS = 256 };
     const struct atl_pbs_index *index = tail->previous;
-    ATL_FREE_AT_EXIT bool *has_data = atl_alloc0(index->count + 1);
     ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(BACKUP_IMAGE_CHUNK);
-    struct atl_pbs_digest digest = {0};
-    size_t digest_size = 0;
-    for (size_t mapped = index->count, i = index->count; i-- > 0;) {
-        const uint64_t start = atl_pbs_index_start(index, i);
+    struct atl_pbs_digest zeros = {0};
+    size_t zeros_size = 0;
+    for (size_t i = index->count; i-- > 0;) {
         const size_t size = atl_pbs_index_length(index, i);
-        if (tail->dirty[i])
+        if (size != zeros_size)
+            zeros = atl_pbs_digest_of(tail->key, data, size);
+        zeros_size = size;
+        if (tail->dirty[i] || atl_pbs_digest_equal(&zeros, &index->digests[i]))
             continue;
-        if (i < mapped) {
-            mapped = i / WINDOW_CHUNKS * WINDOW_CHUNKS;
-            ATL_TRY(backup_image_disk_map_range(tail->disk, atl_pbs_index_start(index, mapped), start + size,
-                                                has_data, err));
-        }
-        if (has_data[i])
-            ATL_TRY(backup_image_disk_peek(tail->disk, start, data, size, err));
-        if (has_data[i] || size != digest_size)
-            digest = atl_pbs_digest_of(tail->key, data, size);
-        digest_size = size;
-        if (!atl_pbs_digest_equal(&digest, &index->digests[i]))
-            return ATL_E_CONFLICT;
-        if (has_data[i])
-            break;
+        ATL_TRY(backup_image_disk_peek(tail->disk, atl_pbs_index_start(index, i), data, size, err));
+        const struct atl_pbs_digest digest = atl_pbs_digest_of(tail->key, data, size);
+        return atl_pbs_digest_equal(&digest, &index->digests[i]) ? ATL_OK : ATL_E_CONFLICT;
     }
     return ATL_OK;
 }
