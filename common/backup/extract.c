@@ -294,6 +294,9 @@ enum atl_code atl_extractor_end(struct atl_extractor *extractor, const struct at
 {
     if (extractor->is_skipped || entry->kind == ATL_PXAR_HARDLINK)
         return ATL_OK;
+    if (entry->flags != 0 && extractor->options.on_flags != NULL &&
+        (entry->kind == ATL_PXAR_FOLDER || entry->kind == ATL_PXAR_FILE))
+        extractor->options.on_flags(entry, extractor->options.user);
     if (entry->kind == ATL_PXAR_FOLDER) {
         remember_folder(extractor, entry);
         return ATL_OK;

@@ -24,6 +24,9 @@ struct atl_extract_options {
     bool is_update;
     /* Reports an entry or an attribute that was left out. May be NULL. */
     void (*on_skipped)(const char *reason, void *user);
+    /* Reports a file or folder with `flags`. The extractor sets none, because they forbid changes. May be
+     * NULL. */
+    void (*on_flags)(const struct atl_pxar_entry *entry, void *user);
     /* Reports bytes of file contents. May be NULL. */
     void (*on_progress)(size_t size, void *user);
     /*

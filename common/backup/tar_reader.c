@@ -4,6 +4,7 @@
 #include <archive.h>
 #include <archive_entry.h>
 #include <iconv.h>
+#include <linux/fs.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -132,6 +133,15 @@ static void read_attributes(struct atl_tar_reader *reader, struct archive_entry 
     entry->xattrs = xattrs;
 }
 
+static uint64_t read_flags(struct archive_entry *from)
+{
+    unsigned long set = 0;
+    unsigned long clear = 0;
+    archive_entry_fflags(from, &set, &clear);
+    return ((set & FS_IMMUTABLE_FL) != 0 ? ATL_PXAR_IMMUTABLE : 0) |
+           ((set & FS_APPEND_FL) != 0 ? ATL_PXAR_APPEND_ONLY : 0);
+}
+
 /* --- entries --- */
 
 static bool convert_entry(struct atl_tar_reader *reader, struct archive_entry *from)
@@ -158,6 +168,7 @@ static bool convert_entry(struct atl_tar_reader *reader, struct archive_entry *f
     entry->link = entry->kind == ATL_PXAR_SYMLINK ? archive_entry_symlink(from) : NULL;
     entry->major = archive_entry_rdevmajor(from);
     entry->minor = archive_entry_rdevminor(from);
+    entry->flags = read_flags(from);
     read_attributes(reader, from);
     if (reader->options.references_max > 0 && entry->size >= ATL_FILE_STREAM_PIECE_BYTES &&
         archive_entry_sparse_count(from) == 0) {

@@ -13,6 +13,7 @@
 
 #include "io/fs.h"
 #include "pure/array.h"
+#include "pure/text.h"
 
 struct atl_walker {
     bool for_backup;
@@ -161,7 +162,9 @@ static bool read_xattrs(struct atl_walker *walker, const struct atl_walk_item *i
     if (length < 0)
         return errno == EOPNOTSUPP;
     for (const char *key = walker->names; key < walker->names + length; key += strlen(key) + 1) {
-        if (walker->for_backup && strcmp(key, "security.selinux") == 0)
+        /* XFS shows each ACL a second time, in its own format. */
+        if (walker->for_backup &&
+            (strcmp(key, "security.selinux") == 0 || atl_text_begins(key, "trusted.SGI_ACL_")))
             continue;
         const ssize_t size = (is_open ? getxattr : lgetxattr)(path, key, walker->value, sizeof walker->value);
         if (size < 0 && (errno == ENODATA || errno == EOVERFLOW)) /* the container cannot read it either */

@@ -81,6 +81,7 @@ def setUpModule() -> None:
     sh("mkdir -p local/template/cache local/dump; cp busybox.tar.zst local/template/cache; chown -R atoll-storage: local",
        node.top)
     rest.post("/storage", storage="local", type="dir", path=str(top / "local"), content="rootdir,vztmpl,backup")
+    rest.put("/cluster/options", bin=0)  # the cases count the volumes that a deletion or a restore leaves
     add_servers()
 
 
@@ -279,6 +280,35 @@ class RoundTrips(Case):
                 self.assertEqual(volumes(101), before)
                 self.assert_restores(volid, [describe(top / "frozen" / name) for name in ("data", "extra")])
         self.assertEqual(len(glob.glob(f"{top}/server/test/ns/plain/ct/101/*/catalog.pcat1.didx")), 1)
+
+    def test_a_privileged_container_keeps_its_devices_layers_and_locked_files(self) -> None:
+        self.create(131, unprivileged=0)
+        sh("mkdir layer; mknod layer/gone c 0 0; mknod layer/null c 1 3; echo dns >fixed; touch audit;"
+           "chattr +i fixed layer; chattr +a audit; mkdir opaque", str(root_of(131)))
+        os.setxattr(root_of(131) / "opaque", "trusted.overlay.opaque", b"y")
+
+        def state(vmid: int) -> list[Any]:
+            root = root_of(vmid)
+            flags = subprocess.check_output(["lsattr", "-d", "layer", "fixed", "audit"], cwd=root, text=True)
+            return [flags, (root / "fixed").read_bytes(), os.getxattr(root / "opaque", "trusted.overlay.opaque"),
+                    *((root / "layer" / name).stat().st_rdev for name in ("gone", "null"))]
+        expected = state(131)
+        for copy, storage in ((132, "local"), (133, "plain")):
+            volid = self.back_up(131, storage)
+            self.ok(self.start_restore(copy, volid, start=1, unique=1))
+            self.assertEqual(state(copy), expected)
+        self.ok(rest.post(f"{LXC}/133/status/stop"))
+        self.ok(upid := self.start_restore(133, volid, start=1, unique=1, force=1, **{"in-place": 1}))
+        self.assertNotIn("cannot restore in place", log_of(upid))
+        self.assertEqual(state(133), expected)
+        for copy, params in ((134, {"unprivileged": 1}), (135, {"rootfs": "local:0"})):
+            self.assertRegex(status_of(self.start_restore(copy, volid, unique=1, **params)), "^WARNINGS")
+
+    def test_an_unprivileged_container_keeps_the_whiteouts_of_its_layers(self) -> None:
+        self.create(136)
+        sh(f"mknod gone c 0 0; chown {SHIFT}:{SHIFT} gone", str(root_of(136)))
+        self.ok(self.start_restore(137, self.back_up(136, "local"), start=1, unique=1))
+        self.assertTrue((root_of(137) / "gone").is_char_device())
 
     def test_the_snapshot_of_a_volume_with_multi_mount_protection_mounts_at_once(self) -> None:
         self.create(130, start=0)

@@ -30,6 +30,9 @@ enum atl_pxar_kind {
     ATL_PXAR_SOCKET = 12,
 };
 
+/* The bits of an entry's `flags` that Atoll saves and restores. */
+enum { ATL_PXAR_APPEND_ONLY = 0x10000, ATL_PXAR_IMMUTABLE = 0x400000 };
+
 struct atl_pxar_xattr {
     const char *name;
     const uint8_t *value;

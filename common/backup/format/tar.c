@@ -85,6 +85,16 @@ static void set_time(struct member *member, const struct atl_pxar_entry *entry)
         add_record(&member->records, "mtime", text, strlen(text));
 }
 
+/* The names are those of star and libarchive. */
+static void set_flags(struct member *member, uint64_t flags)
+{
+    static const char *const texts[] = {NULL, "schg", "sappnd", "schg,sappnd"};
+    const char *text =
+        texts[((flags & ATL_PXAR_IMMUTABLE) != 0 ? 1 : 0) + ((flags & ATL_PXAR_APPEND_ONLY) != 0 ? 2 : 0)];
+    if (text != NULL)
+        add_record(&member->records, "SCHILY.fflags", text, strlen(text));
+}
+
 static const char *tag_text(uint32_t tag)
 {
     if (tag == ATL_POSIX_ACL_OWNER || tag == ATL_POSIX_ACL_USER)
@@ -201,6 +211,7 @@ bool atl_tar_header(const struct atl_pxar_entry *entry, const struct atl_tar_ext
     set_number(&member, MAJOR, SHORT_DIGITS, "SCHILY.devmajor", entry->major);
     set_number(&member, MINOR, SHORT_DIGITS, "SCHILY.devminor", entry->minor);
     set_time(&member, entry);
+    set_flags(&member, entry->flags);
     for (size_t i = 0; i < entry->xattr_count && is_valid; i++)
         is_valid = add_xattr(&member.records, &entry->xattrs[i]);
     if (member.records.length > 0)

@@ -16,6 +16,7 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "pure/text.h"
+#include "task/undone.h"
 
 enum { OUTPUT_MAX = 1 << 16, STEP_MS = 100, LOG_PERIOD_S = 30 };
 
@@ -201,6 +202,8 @@ static enum atl_code handle_message(struct transfer_op *op, const char *text, st
         op->transfer->read_bytes = strtoull(text + 6, NULL, 10);
     else if (atl_text_begins(text, "warn "))
         atl_task_warn(op->worker->task, "%s", text + 5);
+    if (atl_text_begins(text, "warn ") && !op->transfer->spec->ignore_errors)
+        atl_task_mark_undone(op->worker->task);
     if (strcmp(text, "failed") == 0) {
         kill_started(op);
         answer_helper(op);

@@ -34,6 +34,8 @@ static enum atl_code start_backup(struct site_run *run, struct site_guest_run *g
     pb_backup_vzdump_options_set_mode(&options, "snapshot");
     pb_backup_vzdump_options_set_remove(&options, false);
     pb_backup_vzdump_options_set_stdexcludes(&options, false);
+    /* This pattern includes each file. It overrides the node's exclude-path and the .pxarexclude files. */
+    pb_backup_vzdump_options_add_exclude_path(&options, arena, NULL, atl_arena_strdup(arena, "!*"));
     pb_backup_vzdump_options_set_notes_template(&options, note);
     options.has_protected_ = options.protected_ = is_rescue;
 

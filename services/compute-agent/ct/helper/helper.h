@@ -59,6 +59,14 @@ typedef enum atl_code compute_ct_sandbox_fn(void *user, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run(const char *root, const Atoll__Lxc__V1__IdMap *map,
                                                     int keep_fd, compute_ct_sandbox_fn *fn, void *user,
                                                     struct atl_error *err);
+/*
+ * The same for a backup or a restore. For a privileged container, the child also keeps the capabilities for
+ * device nodes, locked files and the attributes trusted.*, which root in that container has too.
+ */
+ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run_for_backup(const char *root,
+                                                               const Atoll__Lxc__V1__IdMap *map, int keep_fd,
+                                                               compute_ct_sandbox_fn *fn, void *user,
+                                                               struct atl_error *err);
 
 bool compute_ct_file_exists(const char *path);
 

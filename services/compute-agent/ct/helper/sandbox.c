@@ -23,6 +23,15 @@ struct pipes {
     int down[2]; /* the parent: "your ids are mapped" */
 };
 
+struct child {
+    int root_fd;
+    int keep_fd;
+    const Atoll__Lxc__V1__IdMap *map;
+    compute_ct_sandbox_fn *fn;
+    void *user;
+    bool keeps_special_files;
+};
+
 static void close_all(struct pipes *pipes)
 {
     for (int i = 0; i < 2; i++) {
@@ -51,17 +60,18 @@ static bool map_ids(pid_t pid, const Atoll__Lxc__V1__IdMap *map)
     return true;
 }
 
-/* Keeps only the capabilities needed to write files of any owner. */
-static bool drop_capabilities(void)
+/*
+ * Keeps only the capabilities needed to write files of any owner. keeps_special_files adds those for device
+ * nodes, locked files and the attributes trusted.*.
+ */
+static bool drop_capabilities(bool keeps_special_files)
 {
-    static const unsigned int kept[] = {CAP_CHOWN,  CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH,
-                                        CAP_FOWNER, CAP_FSETID,       CAP_SETFCAP};
+    uint32_t kept = 1U << CAP_CHOWN | 1U << CAP_DAC_OVERRIDE | 1U << CAP_DAC_READ_SEARCH | 1U << CAP_FOWNER |
+                    1U << CAP_FSETID | 1U << CAP_SETFCAP;
+    if (keeps_special_files)
+        kept |= 1U << CAP_MKNOD | 1U << CAP_LINUX_IMMUTABLE | 1U << CAP_SYS_ADMIN;
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct data[2] = {{0}};
-    for (size_t i = 0; i < ATL_COUNT(kept); i++) {
-        data[kept[i] / 32].effective |= 1U << (kept[i] % 32);
-        data[kept[i] / 32].permitted |= 1U << (kept[i] % 32);
-    }
+    struct __user_cap_data_struct data[2] = {{.effective = kept, .permitted = kept}};
     return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && syscall(SYS_capset, &header, data) == 0;
 }
 
@@ -82,38 +92,30 @@ static int close_other_fds(int *up, int keep)
     return keep >= 0 ? 4 : -1;
 }
 
-static enum atl_code enter_sandbox(int root_fd, const Atoll__Lxc__V1__IdMap *map, struct pipes *pipes,
-                                   struct atl_error *err)
+static enum atl_code enter_sandbox(const struct child *child, struct pipes *pipes, struct atl_error *err)
 {
+    const Atoll__Lxc__V1__IdMap *map = child->map;
     int spaces = CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | (map != NULL ? CLONE_NEWUSER : 0);
     char byte = 'r';
     if (unshare(spaces) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create a user namespace: %s", strerror(errno));
     if (map != NULL && (write(pipes->up[1], &byte, 1) != 1 || read(pipes->down[0], &byte, 1) != 1))
         return atl_fail(err, ATL_E_IO, NULL, "the ids of the container cannot be mapped");
-    if (fchdir(root_fd) != 0 || chroot(".") != 0 || chdir("/") != 0)
+    if (fchdir(child->root_fd) != 0 || chroot(".") != 0 || chdir("/") != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot enter the container's root: %s", strerror(errno));
     if (map != NULL && (setgroups(0, NULL) != 0 || setresgid(0, 0, 0) != 0 || setresuid(0, 0, 0) != 0))
         return atl_fail(err, ATL_E_IO, NULL, "cannot switch to the container's user and group ids: %s",
                         strerror(errno));
-    if (!drop_capabilities())
+    if (!drop_capabilities(child->keeps_special_files))
         return atl_fail(err, ATL_E_IO, NULL, "cannot drop privileges: %s", strerror(errno));
     (void)umask(022);
     return ATL_OK;
 }
 
-struct child {
-    int root_fd;
-    int keep_fd;
-    const Atoll__Lxc__V1__IdMap *map;
-    compute_ct_sandbox_fn *fn;
-    void *user;
-};
-
 ATL_NORETURN static void child_main(const struct child *child, struct pipes *pipes)
 {
     struct atl_error error = {0};
-    enum atl_code code = enter_sandbox(child->root_fd, child->map, pipes, &error);
+    enum atl_code code = enter_sandbox(child, pipes, &error);
     int up = pipes->up[1];
     if (code == ATL_OK && close_other_fds(&up, child->keep_fd) == -2)
         code = atl_fail(&error, ATL_E_IO, NULL, "out of file descriptors");
@@ -155,14 +157,13 @@ static enum atl_code supervise_child(pid_t pid, const Atoll__Lxc__V1__IdMap *map
                     WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-enum atl_code compute_ct_sandbox_run(const char *root, const Atoll__Lxc__V1__IdMap *map, int keep_fd,
-                                     compute_ct_sandbox_fn *fn, void *user, struct atl_error *err)
+static enum atl_code run_child(const char *root, struct child child, struct atl_error *err)
 {
     ATL_CLEANUP(close_all) struct pipes pipes = {{-1, -1}, {-1, -1}};
     int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (root_fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", root, strerror(errno));
-    struct child child = {.root_fd = root_fd, .keep_fd = keep_fd, .map = map, .fn = fn, .user = user};
+    child.root_fd = root_fd;
     if (pipe2(pipes.up, O_CLOEXEC) != 0 || pipe2(pipes.down, O_CLOEXEC) != 0) {
         (void)close(root_fd); /* only a path */
         return atl_fail(err, ATL_E_LIMIT, NULL, "out of file descriptors");
@@ -180,5 +181,20 @@ enum atl_code compute_ct_sandbox_run(const char *root, const Atoll__Lxc__V1__IdM
     (void)close(pipes.up[1]);
     (void)close(pipes.down[0]);
     pipes.up[1] = pipes.down[0] = -1;
-    return supervise_child(pid, map, &pipes, err);
+    return supervise_child(pid, child.map, &pipes, err);
+}
+
+enum atl_code compute_ct_sandbox_run(const char *root, const Atoll__Lxc__V1__IdMap *map, int keep_fd,
+                                     compute_ct_sandbox_fn *fn, void *user, struct atl_error *err)
+{
+    return run_child(root, (struct child){.keep_fd = keep_fd, .map = map, .fn = fn, .user = user}, err);
+}
+
+enum atl_code compute_ct_sandbox_run_for_backup(const char *root, const Atoll__Lxc__V1__IdMap *map,
+                                                int keep_fd, compute_ct_sandbox_fn *fn, void *user,
+                                                struct atl_error *err)
+{
+    const struct child child = {
+        .keep_fd = keep_fd, .map = map, .fn = fn, .user = user, .keeps_special_files = map == NULL};
+    return run_child(root, child, err);
 }

@@ -52,9 +52,16 @@ struct compute_ct_exclude;
 const struct compute_ct_exclude *compute_ct_exclude_add(const struct compute_ct_exclude *list,
                                                         const char *folder, const char *pattern,
                                                         struct atl_arena *arena);
-/* ret_position, which may be NULL, gets the place of the excluding pattern in the list. */
+/* ret_position, which may be NULL, gets the place of the deciding pattern in the list, if one matches. */
 bool compute_ct_is_excluded(const struct compute_ct_exclude *list, const char *path, bool is_folder,
                             size_t *ret_position);
+
+/* --- locks.c: the flags ATL_PXAR_IMMUTABLE and ATL_PXAR_APPEND_ONLY of files and folders --- */
+
+/* Follows no link at the end of the path. Returns 0 after an error. */
+uint64_t compute_ct_read_locks(const char *path);
+/* Returns false with errno. */
+bool compute_ct_set_locks(int fd, uint64_t locks);
 
 /* --- walk.c --- */
 

@@ -127,7 +127,8 @@ static enum atl_code create_entries(struct compute_ct_live *live, const char *ro
         struct notice notice = {0};
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         (void)close(ends[0]);
-        if (compute_ct_sandbox_run(root, live->spec->map, ends[1], extract, user, &notice.error) == ATL_OK)
+        if (compute_ct_sandbox_run_for_backup(root, live->spec->map, ends[1], extract, user, &notice.error) ==
+            ATL_OK)
             _exit(0);
         (void)send(ends[1], &notice, sizeof notice, MSG_NOSIGNAL); /* the exit code also reports it */
         _exit(1);

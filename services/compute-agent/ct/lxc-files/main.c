@@ -9,7 +9,8 @@
  */
 /*
  * Security of lxc-files. User: root; the child that reads the files has the container's ids, no network and
- * only its volumes. Outside input: templates, and the files of containers.
+ * only its volumes. For a privileged container, it keeps CAP_SYS_ADMIN. Outside input: templates, and the
+ * files of containers.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -56,8 +57,8 @@ static enum atl_code run_spec(struct atl_error *err)
     }
     ATL_TRY(compute_ct_files_mount(spec, err));
     const char *root = atl_arena_format(&arena, "%s%s", spec->folder, spec->restore ? "/rootfs" : "");
-    return compute_ct_sandbox_run(root, spec->map, spec->has_monitor ? GIVEN_SCRATCH_FD : -1, run_in_sandbox,
-                                  &op, err);
+    return compute_ct_sandbox_run_for_backup(root, spec->map, spec->has_monitor ? GIVEN_SCRATCH_FD : -1,
+                                             run_in_sandbox, &op, err);
 }
 
 int main(void)

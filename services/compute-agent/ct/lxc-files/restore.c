@@ -1,20 +1,36 @@
 /* Writes the files of the stream to the volumes, which are mounted at the root. */
+#include <errno.h>
 #include <fcntl.h>
+#include <linux/openat2.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "backup/extract.h"
 #include "ct/lxc-files/in_place.h"
 #include "ct/lxc-files/live.h"
 #include "io/fs.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { REPORTS_MAX = 20 };
 
+struct locked_file {
+    const char *path;
+    uint64_t locks;
+};
+
 struct restore_op {
+    const Atoll__Lxc__V1__FilesSpec *spec;
     struct compute_ct_meter meter;
     uint64_t skipped;
+    struct atl_arena *arena;
+    struct {
+        struct locked_file *items;
+        size_t count;
+        size_t capacity;
+    } locked;
     /* In place: */
-    const Atoll__Lxc__V1__FilesSpec *spec;
     struct atl_key_table taken;
     struct compute_ct_unchecked unchecked;
 };
@@ -24,6 +40,52 @@ static void on_skipped(const char *reason, void *user)
     struct restore_op *op = user;
     if (op->skipped++ < REPORTS_MAX)
         compute_ct_control_send("log %s", reason);
+}
+
+static void skip_locks(struct restore_op *op, const char *path, const char *reason)
+{
+    ATL_FREE_AT_EXIT char *text = atl_format("cannot set the flags of '/%.200s': %s", path, reason);
+    on_skipped(text, op);
+}
+
+/* True if the path lies in a volume that is a folder of the host. Outer volumes come first in the spec. */
+static bool is_in_folder_volume(const Atoll__Lxc__V1__FilesSpec *spec, const char *path)
+{
+    const Atoll__Lxc__V1__Mount *mount = spec->volume[0]->mount;
+    for (size_t i = 1; i < spec->n_volume; i++) {
+        const char *rest = atl_text_after(path, spec->volume[i]->path);
+        if (rest != NULL && (rest[0] == '/' || rest[0] == '\0'))
+            mount = spec->volume[i]->mount;
+    }
+    return !mount->image && !atl_text_begins(mount->source, "/dev/");
+}
+
+static void on_flags(const struct atl_pxar_entry *entry, void *user)
+{
+    struct restore_op *op = user;
+    const uint64_t locks = entry->flags & (ATL_PXAR_IMMUTABLE | ATL_PXAR_APPEND_ONLY);
+    if (locks == 0)
+        return;
+    if (op->spec->live && entry->is_reference)
+        skip_locks(op, entry->path, "a live restore still has to fill the file");
+    else if (is_in_folder_volume(op->spec, entry->path))
+        skip_locks(op, entry->path, "the storage could not delete a folder volume with a locked file");
+    else
+        ATL_PUSH(op->arena, &op->locked,
+                 ((struct locked_file){atl_arena_strdup(op->arena, entry->path), locks}));
+}
+
+/* Runs last, because a locked file accepts neither data, nor attributes, nor hard links. */
+static void lock_files(struct restore_op *op)
+{
+    struct open_how how = {.flags = O_RDONLY | O_NONBLOCK | O_CLOEXEC, .resolve = RESOLVE_NO_SYMLINKS};
+    for (size_t i = 0; i < op->locked.count; i++) {
+        const struct locked_file *file = &op->locked.items[i];
+        ATL_FREE_AT_EXIT char *path = atl_format("/%s", file->path);
+        ATL_CLOSE_AT_EXIT int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+        if (fd < 0 || !compute_ct_set_locks(fd, file->locks))
+            skip_locks(op, file->path, strerror(errno));
+    }
 }
 
 static void on_progress(size_t size, void *user)
@@ -83,11 +145,14 @@ static enum atl_code extract_in_place(int root, struct atl_extract_options optio
 enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
                                        const struct atl_tar_options *names, struct atl_error *err)
 {
-    struct restore_op op = {.meter = {.label = "restoring", .limit_kib_s = spec->limit_kib_s}, .spec = spec};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct restore_op op = {
+        .spec = spec, .meter = {.label = "restoring", .limit_kib_s = spec->limit_kib_s}, .arena = &arena};
     const struct atl_extract_options options = {
         .ignore_errors = spec->ignore_errors,
         .advice_if_full = "free space on the storage, or give larger volumes with rootfs and mpN",
         .on_skipped = on_skipped,
+        .on_flags = on_flags,
         .on_progress = on_progress,
         .on_reference = spec->live ? compute_ct_defer_file : NULL,
         .user = &op};
@@ -102,6 +167,7 @@ enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
     while (!spec->live && atl_read_all(COMPUTE_CT_STREAM_FD, rest, sizeof rest) > 0) {
         /* The decompressor verifies its checksum at the end. */
     }
+    lock_files(&op);
     if (op.skipped > 0)
         compute_ct_control_send("warn %" PRIu64 " files or attributes could not be restored", op.skipped);
     if (spec->live)

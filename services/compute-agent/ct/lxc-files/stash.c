@@ -73,11 +73,24 @@ static enum atl_code stash_entry(const char *name, void *user, struct atl_error 
                                                                 : fail_stash("move", op->mount->slot, err);
 }
 
+/* Ignores failures, because the removal of the file reports them. */
+static int unlock_file(const char *path, const struct stat *info, int kind, ATL_UNUSED struct FTW *place)
+{
+    if (kind == FTW_NS || !(S_ISREG(info->st_mode) || S_ISDIR(info->st_mode)) ||
+        compute_ct_read_locks(path) == 0)
+        return 0;
+    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0)
+        (void)compute_ct_set_locks(fd, 0);
+    return 0;
+}
+
 static enum atl_code stash_volume(const char *folder, const Atoll__Lxc__V1__Mount *mount,
                                   struct atl_error *err)
 {
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", folder, mount->slot);
+    (void)nftw(path, unlock_file, OPEN_FOLDERS_MAX, FTW_PHYS); /* the container is stopped */
     ATL_CLOSE_AT_EXIT int root = open(path, flags);
     const bool is_ready = root >= 0 && remove_xattrs(root) &&
                           fchown(root, mount->root_id, mount->root_id) == 0 && fchmod(root, 0755) == 0 &&
@@ -120,7 +133,7 @@ static int open_old_parent(const Atoll__Lxc__V1__FilesSpec *spec, const char *pa
     return (int)syscall(SYS_openat2, AT_FDCWD, old, &how, sizeof how);
 }
 
-/* A restored file has none of the flags of chattr. */
+/* A restored file gets no flags of chattr from the file that it replaces. */
 static bool has_flags(int fd)
 {
     int flags = 0;

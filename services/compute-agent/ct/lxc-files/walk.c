@@ -68,6 +68,10 @@ static enum atl_code visit_entry(struct walker *walker, size_t volume, const cha
         return entry.kind == ATL_PXAR_FILE ? walk->visit(&entry, name, walk->user, err) : ATL_OK;
     if (name != NULL)
         ATL_TRY(atl_walker_complete(walker->files, &item, &entry, err));
+    /* Only a privileged container can lock its files. */
+    if (name != NULL && walker->spec->map == NULL &&
+        (entry.kind == ATL_PXAR_FILE || entry.kind == ATL_PXAR_FOLDER))
+        entry.flags = compute_ct_read_locks(name);
     return walk->visit(&entry, name, walk->user, err);
 }
 
@@ -181,10 +185,10 @@ static bool is_excluded(struct walker *walker, const struct folder *entry, bool 
     const char *path = entry->path;
     if (!walker->spec->pxar && (strcmp(path, ATL_TAR_CONFIG) == 0 || strcmp(path, ATL_TAR_FIREWALL) == 0))
         return true;
-    size_t position = 0;
+    size_t position = SIZE_MAX; /* a pattern of the backup with "!" overrides the .pxarexclude files */
     if (compute_ct_is_excluded(walker->excludes, path, is_folder, &position))
         walker->excluded_counts[walker->spec->n_exclude - 1 - position]++;
-    else if (compute_ct_is_excluded(entry->excludes, path, is_folder, NULL))
+    else if (position == SIZE_MAX && compute_ct_is_excluded(entry->excludes, path, is_folder, NULL))
         walker->excluded_by_files++;
     else
         return false;
@@ -231,8 +235,9 @@ static enum atl_code walk_child(struct walker *walker, const struct folder *pare
 static void log_exclusions(const struct walker *walker)
 {
     for (size_t i = 0; i < walker->spec->n_exclude; i++)
-        compute_ct_control_send("log files and folders left out by the pattern '%.200s': %" PRIu64,
-                                walker->spec->exclude[i], walker->excluded_counts[i]);
+        if (walker->spec->exclude[i][0] != '!')
+            compute_ct_control_send("log files and folders left out by the pattern '%.200s': %" PRIu64,
+                                    walker->spec->exclude[i], walker->excluded_counts[i]);
     if (walker->excluded_by_files > 0)
         compute_ct_control_send("log files and folders left out by .pxarexclude files: %" PRIu64,
                                 walker->excluded_by_files);
