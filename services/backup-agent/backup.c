@@ -67,9 +67,17 @@ static void on_tree_batch(void *user)
 
 static void open_tree(struct backup_agent *agent)
 {
-    static const char *const prefixes[] = {
-        ATL_AUTHORIZER_PREFIXES, "datacenter.cfg",  "storage.cfg", "jobs.cfg",        "replication.cfg",
-        ".state/backup/",        ".state/replica/", "nodes/",      ATL_SEAT_PREFIXES, NULL};
+    static const char *const prefixes[] = {ATL_AUTHORIZER_PREFIXES,
+                                           "datacenter.cfg",
+                                           "storage.cfg",
+                                           "jobs.cfg",
+                                           "replication.cfg",
+                                           ".state/backup/",
+                                           ".state/replica/",
+                                           "nodes/",
+                                           "kubernetes.cfg",
+                                           ATL_SEAT_PREFIXES,
+                                           NULL};
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/backup-agent", agent->program->state_dir);
     agent->tree_cache = atl_tree_cache_open(agent->bus, prefixes);
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);

@@ -87,6 +87,99 @@ class BackupDefaults(NodeCase):
             self.assertEqual([self.shell(f"ls {self.volume_of('lxc', copy, key)}") for key in ("mp0", "mp1")], ["data\n", ""])
         self.assertEqual(self.config("lxc", 100), before)
 
+    def end_of_backup(self, **options: Any) -> tuple[str, str]:
+        """Returns the exit status and the log of a backup."""
+        time.sleep(1)  # the time is part of a backup's name
+        upid = self.rest.post(self.env.path("vzdump"), **{"storage": "dumps", **options})
+        log = finish_task(self.rest, upid)
+        return self.rest.get(self.env.path("tasks", upid, "status"))["exitstatus"], log
+
+    def test_a_backup_that_lacks_data_does_not_end_with_ok(self) -> None:
+        self.make_container(210, mp0="/srv/disks,mp=/host", mp1="/srv/disks,mp=/media,ro=1")
+        self.make_vm(211, scsi1="disks:0.001")
+        self.rest.put(self.env.path("qemu", 211, "config"), delete="scsi1")
+        self.rest.post("/cluster/backup", id="two", vmid="210,211", schedule="yearly", storage="dumps")
+        self.addCleanup(self.rest.delete, "/cluster/backup/two")
+
+        def uncovered() -> dict[int, str]:
+            return {row["vmid"]: row.get("volumes") for row in self.rest.get("/cluster/backup-info/not-backed-up")
+                    if row["vmid"] in (210, 211)}
+        self.assertEqual(uncovered(), {210: "mp0", 211: "unused0"})
+        for vmid, name in uncovered().items():
+            status, log = self.end_of_backup(vmid=vmid)
+            self.assertRegex(status, "^WARNINGS")
+            self.assertIn(f"lacks the data of {name};", log)
+        self.rest.put(self.env.path("lxc", 210, "config"), mp0="/srv/disks,mp=/host,backup=0")
+        self.rest.put(self.env.path("qemu", 211, "config"), scsi1=self.config("qemu", 211)["unused0"] + ",backup=0")
+        self.assertEqual((self.end_of_backup(vmid="210,211")[0], uncovered()), ("OK", {}))
+
+    def test_a_backup_without_the_promised_freeze_does_not_end_with_ok(self) -> None:
+        for vmid, agent, status in ((215, "1", "^WARNINGS"), (216, "1,freeze-fs=0", "^OK")):
+            self.make_vm(vmid, agent=agent, start=1)
+            self.addCleanup(self.task, f"qemu/{vmid}/status/stop")
+            self.assertRegex(self.end_of_backup(vmid=vmid)[0], status)
+
+    def test_a_backup_has_the_persistent_volumes_of_kubernetes(self) -> None:
+        self.rest.post("/storage", storage="claims", type="dir", path="/srv/disks/claims", content="images")
+        clusters = b"cluster: lab\n\tvolumes claims\n"
+        self.atoll("store", "transact", "--operation", f"kind=put,path=kubernetes.cfg,content={clusters.hex()}")
+        content = self.env.path("storage/claims/content")
+        claim = self.rest.post(content, vmid=9999, filename="vm-9999-pvc-1.raw", size="4M")
+        self.shell(f"printf orders | dd of={self.path_of(claim)} conv=notrunc status=none")
+        self.make_vm(220, scsi1=f"{claim},backup=0")
+        others = ",".join(str(row["vmid"]) for row in self.rest.get("/cluster/resources", type="vm") if row["vmid"] != 220)
+        self.assertEqual(self.end_of_backup(exclude=others or "100")[0], "OK")
+        volids = [*self.volumes("dumps", vmid=220), self.save(220, "vault")]
+        self.shell(f"printf newest | dd of={self.path_of(claim)} conv=notrunc status=none")
+        for copy, volid in enumerate(volids, 221):
+            self.assertIn("keeps its present data", self.restore(220, volid, force=1))
+            self.assertEqual(self.shell(f"head -c 6 {self.volume_of('qemu', 220, 'scsi1')}"), "newest")
+            self.restore(copy, volid, storage="disks")
+            self.assertNotIn("backup=", self.config("qemu", copy)["scsi1"])
+            self.assertEqual(self.shell(f"head -c 6 {self.volume_of('qemu', copy, 'scsi1')}"), "orders")
+
+        self.rest.put(self.env.path("qemu", 220, "config"), delete="scsi1")
+        status, log = self.end_of_backup(exclude=f"{others},221,222".lstrip(","))
+        self.assertRegex(status, "^WARNINGS")
+        self.assertIn(f"'{claim}' has no new backup", log)
+        finish_task(self.rest, self.rest.delete(self.env.path("storage/claims/content", claim)))
+        self.atoll("storage", "volume", "copy", "disks", "--volume", self.config("qemu", 221)["scsi1"].split(",")[0],
+                   "--target", claim)
+        self.assertEqual(self.shell(f"head -c 6 {self.path_of(claim)}"), "orders")
+
+    def test_backups_without_an_identity_go_by_the_time_of_the_deletion(self) -> None:
+        for _ in range(2):
+            self.make_vm(230)
+            self.save(230, "dumps")
+            self.delete("qemu", 230)
+            time.sleep(1)
+        self.shell(f"rm {self.state}/dumps/dump/*-230-*.identity")
+        finish_task(self.rest, self.rest.delete(self.env.path("storage/dumps/prunebackups"), vmid=230,
+                                                **{"prune-backups": "keep-last=1"}))
+        self.assertEqual([row.get("former") for row in self.rest.get(self.env.path("storage/dumps/content"), vmid=230)], [1, 1])
+
+    def test_a_backup_does_not_reuse_a_chunk_that_a_verification_has_found_damaged(self) -> None:
+        self.task("qemu", vmid=240, memory=64, scsi0="disks:0.0078125,format=qcow2")
+        self.make_container(242)
+        self.shell(f"touch {self.state}/moment; head -c 4194304 /dev/urandom >{self.state}/data; "
+                   f"qemu-io -c 'write -s {self.state}/data 0 4M' {self.volume_of('qemu', 240, 'scsi0')}; "
+                   f"cd {self.volume_of('lxc', 242, 'rootfs')}; cp {self.state}/data .; chown --reference=. data; sleep 2")
+        for vmid in (240, 242):
+            self.save(vmid, "vault")
+        self.shell(f"for chunk in $(find {self.state}/vault/.chunks -type f -size +500k -newer {self.state}/moment); do "
+                   "dd if=/dev/zero of=$chunk bs=16 seek=300 count=1 conv=notrunc status=none; done")
+        for vmid in (240, 242):
+            self.assertRaises(TaskError, self.task, "backup-stores/vault/verify", **{"backup-id": vmid})
+            self.restore(vmid + 1, self.save(vmid, "vault"))
+
+    def test_an_including_pattern_overrides_the_exclusions_of_a_container(self) -> None:
+        self.make_container(250)
+        self.shell(f"cd {self.volume_of('lxc', 250, 'rootfs')}; echo /cache >.pxarexclude; touch cache; "
+                   "chown --reference=. cache .pxarexclude")
+        for copy, options in ((251, {}), (252, {"exclude-path": "!*"})):
+            self.restore(copy, self.save(250, "vault", **options))
+            self.assertEqual("cache" in self.shell(f"ls {self.volume_of('lxc', copy, 'rootfs')}").split(), bool(options))
+
     def test_a_volume_that_an_older_backup_lacks_stays_attached(self) -> None:
         self.make_container(105, mp0="disks:0,mp=/srv,backup=0")
         volid = self.save(105, "dumps")

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/backup/v1/vzdump.msg.h"
+#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "core/jobs/mail.h"
 #include "core/jobs/settings.h"
@@ -65,6 +66,27 @@ struct backup_guests backup_jobs_select(const struct backup_agent *agent,
     return backup_select(&all, options, atl_authorizer_acl(agent->authorizer), arena);
 }
 
+/* Adds the storages of this node that hold the persistent volumes of Kubernetes clusters. */
+static void add_claim_storages(const struct backup_agent *agent, Atoll__Backup__V1__RunSpec *spec,
+                               struct atl_arena *arena)
+{
+    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, "kubernetes.cfg");
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    if (file == NULL || atl_sections_decode(&atl_msg_kubernetes_v1_Cluster, "type", "name", file->bytes,
+                                            file->size, arena, &sections, &count, NULL) != ATL_OK)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        const Atoll__Kubernetes__V1__Cluster *cluster = (const void *)sections[i].message;
+        char *storage = cluster != NULL ? cluster->volumes : NULL;
+        const char *text =
+            storage != NULL ? backup_jobs_storage_option(agent, storage, "nodes", arena) : NULL;
+        const struct atl_list nodes = atl_list_from_text(text, arena);
+        if (text != NULL && (nodes.count == 0 || atl_list_has(&nodes, agent->node)))
+            pb_backup_run_spec_add_claim_storage(spec, arena, NULL, storage);
+    }
+}
+
 Atoll__Backup__V1__RunSpec *backup_jobs_spec(const struct backup_agent *agent,
                                              const Atoll__Backup__V1__VzdumpSettings *settings,
                                              const char *job, struct atl_arena *arena)
@@ -84,6 +106,8 @@ Atoll__Backup__V1__RunSpec *backup_jobs_spec(const struct backup_agent *agent,
     for (size_t i = 0; i < warnings.count; i++)
         pb_backup_run_spec_add_warning(spec, arena, NULL, warnings.items[i].text);
     spec->settings = backup_settings_merge(defaults, settings, arena);
+    if (backup_selects_all(spec->settings->options))
+        add_claim_storages(agent, spec, arena);
     pb_backup_run_spec_copy_job(spec, arena, job);
     backup_mail_address(spec, atl_authorizer_acl(agent->authorizer), arena);
     return spec;

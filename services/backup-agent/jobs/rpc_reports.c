@@ -174,12 +174,15 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
     }
     for (size_t i = 0; i < all.count; i++) {
         const struct backup_guest *guest = &all.items[i];
-        if (covered[i] || backup_guest_is_temporary(guest) || !may_see(jobs, request, guest))
+        char *omissions = covered[i] ? backup_guest_omissions(guest, arena) : NULL;
+        if ((covered[i] && omissions == NULL) || backup_guest_is_temporary(guest) ||
+            !may_see(jobs, request, guest))
             continue;
         Atoll__Backup__V1__UncoveredGuest *row = pb_backup_uncovered_guest_new(arena);
         pb_backup_uncovered_guest_set_vmid(row, guest->vmid);
         pb_backup_uncovered_guest_set_type(row, guest->kind);
         row->name = backup_guest_name(guest, arena);
+        row->volumes = omissions;
         pb_backup_uncovered_guests_add_entry(&reply, arena, &capacity, row);
     }
     atl_request_reply(request, &reply.base);

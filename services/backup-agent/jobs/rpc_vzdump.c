@@ -67,6 +67,8 @@ static enum atl_code check_permissions(const struct vzdump_op *op, struct atl_er
         code = permit_storage(op, storage, "Datastore.Allocate", err);
     if (code == ATL_OK && op->given->fleecing != NULL)
         code = permit_storage(op, op->given->fleecing->storage, "Datastore.AllocateSpace", err);
+    if (backup_jobs_permit(op->agent, op->request, "/", "", "Sys.Audit", NULL) != ATL_OK)
+        op->spec->n_claim_storage = 0; /* the log would name the volumes of others */
     pb_backup_run_spec_set_limited(op->spec,
                                    permit_storage(op, storage, "Datastore.Allocate", NULL) != ATL_OK);
     return code;

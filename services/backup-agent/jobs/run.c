@@ -268,6 +268,17 @@ enum atl_code backup_run_work(struct backup_run *run, const struct atl_rpc *rpc,
     return follow_task(run, rpc, input, false, err);
 }
 
+struct backup_guests backup_run_guests_of(const Atoll__Store__V1__ListReply *reply, struct atl_arena *arena)
+{
+    struct backup_guests guests = {0};
+    for (size_t i = 0; i < reply->n_file; i++) {
+        const ProtobufCBinaryData *content = &reply->file[i]->content;
+        backup_guests_add(&guests, reply->file[i]->path, content->len > 0 ? (const char *)content->data : "",
+                          content->len, arena);
+    }
+    return guests;
+}
+
 /* Reads the guest's file into run->guest. Its node is NULL if the guest does not exist. */
 static enum atl_code read_guest(struct backup_run *run, uint32_t vmid, struct atl_error *err)
 {
@@ -281,12 +292,8 @@ static enum atl_code read_guest(struct backup_run *run, uint32_t vmid, struct at
     request.n_prefix = ATL_COUNT(paths);
     run->guest = (struct backup_guest){.vmid = vmid};
     enum atl_code code = backup_run_call(run, &atl_rpc_store_v1_Store_List, &request.base, &output, err);
-    const Atoll__Store__V1__ListReply *reply = output;
-    for (size_t i = 0; code == ATL_OK && i < reply->n_file; i++) {
-        const ProtobufCBinaryData *content = &reply->file[i]->content;
-        backup_guests_add(&found, reply->file[i]->path, content->len > 0 ? (const char *)content->data : "",
-                          content->len, arena);
-    }
+    if (code == ATL_OK)
+        found = backup_run_guests_of(output, arena);
     if (found.count > 0)
         run->guest = found.items[0];
     return code;

@@ -3,6 +3,7 @@
 #define BACKUP_JOBS_RUN_H
 
 #include "atoll/backup/v1/vzdump.pb-c.h"
+#include "atoll/store/v1/store.pb-c.h"
 #include "core/jobs/selection.h"
 #include "jobs/queue.h"
 #include "task/task.h"
@@ -53,6 +54,9 @@ ATL_MUST_CHECK enum atl_code backup_run_task(struct backup_run *run, const struc
 /* The same for a task that is no clean-up. Errors: CANCELLED the run was stopped before its start. */
 ATL_MUST_CHECK enum atl_code backup_run_work(struct backup_run *run, const struct atl_rpc *rpc,
                                              const ProtobufCMessage *input, struct atl_error *err);
+
+/* Returns the guests among the listed files. They borrow from the reply. */
+struct backup_guests backup_run_guests_of(const Atoll__Store__V1__ListReply *reply, struct atl_arena *arena);
 
 /* Handles run->guest. On success it appends a few words for the summary to `result`. */
 typedef enum atl_code backup_turn_fn(struct backup_run *run, struct atl_buf *result, struct atl_error *err);

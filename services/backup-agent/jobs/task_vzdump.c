@@ -7,10 +7,13 @@
 #include "atoll/backup/v1/guest.msg.h"
 #include "atoll/backup/v1/place.msg.h"
 #include "atoll/cluster/v1/cluster.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
+#include "atoll/store/v1/store.msg.h"
 #include "core/jobs/settings.h"
 #include "jobs/jobs.h"
 #include "jobs/run.h"
 #include "pure/archive_name.h"
+#include "task/undone.h"
 
 /* The backup of one guest. For the phases of the job, it has only `run` and `place`. */
 struct dump {
@@ -241,6 +244,20 @@ static Atoll__Backup__V1__GuestBackup *build_request(struct backup_run *run, uin
     return request;
 }
 
+static void report_omissions(struct backup_run *run, struct atl_buf *result)
+{
+    const char *names = backup_guest_omissions(&run->guest, &run->turn_arena);
+    if (names == NULL)
+        return;
+    backup_run_log(run, "WARN",
+                   "the backup of guest %" PRIu32
+                   " lacks the data of %s; give backup=0 to a mount of the host, "
+                   "and attach or delete an unused volume",
+                   run->guest.vmid, names);
+    atl_task_mark_undone(run->task);
+    atl_buf_printf(result, ", without %s", names);
+}
+
 static enum atl_code back_up_guest(struct backup_run *run, struct atl_buf *result, struct atl_error *err)
 {
     uint32_t vmid = run->guest.vmid;
@@ -256,6 +273,7 @@ static enum atl_code back_up_guest(struct backup_run *run, struct atl_buf *resul
                        seconds / 3600, seconds / 60 % 60, seconds % 60);
         backup_run_log_time(run, "Backup finished", dump.request->time + seconds);
         atl_buf_printf(result, "OK after %" PRId64 " s: %s", seconds, dump.place->volid);
+        report_omissions(run, result);
     } else {
         backup_run_log_failure(run, vmid, err);
         run_last_phase(&dump, "backup-abort");
@@ -267,6 +285,45 @@ static enum atl_code back_up_guest(struct backup_run *run, struct atl_buf *resul
     while (run->done + 1 == run->spec->n_vmid && atl_clock_wall_seconds() == dump.request->time)
         (void)atl_loop_wait(atl_task_loop(run->task), NULL, 20 * ATL_MS);
     return code;
+}
+
+static enum atl_code report_claims_on(struct backup_run *run, const char *storage, struct atl_error *err)
+{
+    Atoll__Storage__V1__ListContentRequest content = pb_storage_list_content_request();
+    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    const void *output = NULL;
+    pb_storage_list_content_request_set_node(&content, atl_task_node(run->task));
+    pb_storage_list_content_request_set_storage(&content, storage);
+    ATL_TRY(backup_run_call(run, &atl_rpc_storage_v1_Storage_ListContent, &content.base, &output, err));
+    const Atoll__Storage__V1__ListContentReply *volumes = output;
+
+    pb_store_list_request_add_prefix(&list, &run->turn_arena, NULL,
+                                     atl_arena_strdup(&run->turn_arena, "nodes/*/qemu-server/"));
+    ATL_TRY(backup_run_call(run, &atl_rpc_store_v1_Store_List, &list.base, &output, err));
+    const struct backup_guests guests = backup_run_guests_of(output, &run->turn_arena);
+    for (size_t i = 0; i < volumes->n_entry; i++) {
+        const char *volid = volumes->entry[i]->volid ?: "";
+        if (!backup_is_lone_claim(&guests, volid))
+            continue;
+        backup_run_log(run, "WARN", "the persistent volume '%s' has no new backup, because no VM has it",
+                       volid);
+        atl_task_mark_undone(run->task);
+        atl_buf_printf(&run->summary, "not attached, and not backed up: %s\n", volid);
+    }
+    return ATL_OK;
+}
+
+/* Warns of the persistent volumes of Kubernetes that no pod uses. */
+static void report_lone_claims(struct backup_run *run)
+{
+    for (size_t i = 0; i < run->spec->n_claim_storage; i++) {
+        struct atl_error error = {0};
+        if (report_claims_on(run, run->spec->claim_storage[i], &error) == ATL_OK)
+            continue;
+        backup_run_log(run, "WARN", "cannot check that the persistent volumes on '%s' have a backup: %s",
+                       run->spec->claim_storage[i], error.text);
+        atl_task_mark_undone(run->task);
+    }
 }
 
 /* Hook scripts get the folder of the storage in the phases after job-init. */
@@ -283,6 +340,7 @@ static enum atl_code run_job(struct backup_run *run, struct atl_error *err)
 {
     struct atl_error cause = {0};
     ATL_TRY(backup_run_lock(run, err));
+    report_lone_claims(run);
     if (run->spec->n_vmid == 0)
         return ATL_OK;
     enum atl_code code = run_job_phase(run, "job-init", err);

@@ -3,6 +3,7 @@
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "kubernetes/cluster.h"
+#include "pure/claim.h"
 #include "pure/text.h"
 
 #define VOLUMES_ROLE "KubernetesVolumes"
@@ -78,7 +79,7 @@ static enum atl_code require_unused_storage(const struct fleet_kube *kube, const
         request.storage = row->storage;
         ATL_TRY(ATL_CALL(fleet_root(kube->call), storage_v1_Storage_ListContent, &request, &volumes, err));
         for (size_t k = 0; k < volumes->n_entry; k++)
-            if (strstr(volumes->entry[k]->volid ?: "", "-pvc-") == NULL)
+            if (!atl_volid_is_claim(volumes->entry[k]->volid ?: ""))
                 return atl_fail(err, ATL_E_INVALID, "storage",
                                 "'%s' has other volumes, which the cluster could read and delete", storage);
     }

@@ -141,7 +141,7 @@ function jobRisks({ status, runs, jobs }: ClusterFacts): Risk[] {
 }
 
 function coverageRisk(resources: Resource[], { uncovered, jobs = [], fleets }: ClusterFacts): Risk | false {
-    const ids = new Set(uncovered.map(({ vmid }) => vmid));
+    const ids = new Set(uncovered.filter(({ volumes }) => !volumes).map(({ vmid }) => vmid));
     const guests = resources.filter(
         (one) =>
             isGuest(one) &&

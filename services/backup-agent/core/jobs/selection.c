@@ -9,10 +9,12 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "pure/array.h"
+#include "pure/claim.h"
 #include "pure/codec.h"
 #include "pure/number.h"
 #include "pure/temporary.h"
 #include "pure/text.h"
+#include "pure/volid.h"
 
 static void append(struct backup_guests *guests, struct backup_guest guest, struct atl_arena *arena)
 {
@@ -112,7 +114,7 @@ static const char *explain(const struct atl_param *option, const char *volume, b
     }
     if (strstr(option->value, ",media=cdrom") != NULL || strstr(volume, "-cloudinit") != NULL)
         return "CD-ROM or cloud-init drive";
-    *ret_included = strstr(option->value, ",backup=0") == NULL;
+    *ret_included = strstr(option->value, ",backup=0") == NULL || atl_volid_is_claim(volume);
     return *ret_included ? "backup=yes" : "backup=no";
 }
 
@@ -166,9 +168,49 @@ Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest
     return row;
 }
 
+/* A container cannot have written to a read-only mount. */
+static bool is_omitted(const struct atl_param *option, struct atl_arena *arena)
+{
+    const char *value = atl_arena_format(arena, ",%s", option->value);
+    if (is_option(option->name, "unused"))
+        return true;
+    return is_option(option->name, "mp") && volume_of(option->value, arena)[0] == '/' &&
+           strstr(value, ",backup=0") == NULL && strstr(value, ",ro=1") == NULL;
+}
+
+char *backup_guest_omissions(const struct backup_guest *guest, struct atl_arena *arena)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    ATL_BUF_AT_EXIT struct atl_buf names = {0};
+    const ProtobufCMessage *file = decode(guest, &scratch);
+    struct atl_param *options = NULL;
+    size_t count = 0;
+    if (file != NULL)
+        atl_params_encode(table_of(guest), file, &scratch, &options, &count);
+    for (size_t i = 0; i < count; i++)
+        if (is_omitted(&options[i], &scratch))
+            atl_buf_printf(&names, "%s%s", names.length > 0 ? "," : "", options[i].name);
+    return atl_arena_copy_text(arena, names.data);
+}
+
+bool backup_is_lone_claim(const struct backup_guests *guests, const char *volid)
+{
+    if (!atl_volid_is_claim(volid))
+        return false;
+    for (size_t i = 0; i < guests->count; i++)
+        if (atl_volid_named(guests->items[i].text, guests->items[i].size, volid))
+            return false;
+    return true;
+}
+
 static bool has_text(const char *text)
 {
     return text != NULL && text[0] != '\0';
+}
+
+bool backup_selects_all(const Atoll__Backup__V1__VzdumpOptions *options)
+{
+    return options->all || has_text(options->exclude);
 }
 
 bool backup_selection_given(const Atoll__Backup__V1__VzdumpOptions *options)
@@ -178,7 +220,7 @@ bool backup_selection_given(const Atoll__Backup__V1__VzdumpOptions *options)
 
 enum atl_code backup_selection_check(const Atoll__Backup__V1__VzdumpOptions *options, struct atl_error *err)
 {
-    bool selects_all = options->all || has_text(options->exclude);
+    bool selects_all = backup_selects_all(options);
     if (has_text(options->vmid) && (selects_all || has_text(options->pool)))
         return atl_fail(err, ATL_E_INVALID, "vmid", "vmid cannot be combined with all, exclude or pool");
     if (has_text(options->pool) && selects_all)

@@ -33,7 +33,16 @@ char *backup_guest_name(const struct backup_guest *guest, struct atl_arena *aren
 /* Returns the guest with its volumes, and says why each is included or not. */
 Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest *guest,
                                                        struct atl_arena *arena);
+/*
+ * Lists the data that a backup of the guest lacks although nobody has excluded it: "mp0,unused1" for a mount
+ * of the host and an unused volume. Returns NULL if there is none.
+ */
+char *backup_guest_omissions(const struct backup_guest *guest, struct atl_arena *arena);
+/* True for a persistent volume of Kubernetes that none of the guests has, so that no backup includes it. */
+bool backup_is_lone_claim(const struct backup_guests *guests, const char *volid);
 
+/* True for `all` and `exclude`. */
+bool backup_selects_all(const Atoll__Backup__V1__VzdumpOptions *options);
 bool backup_selection_given(const Atoll__Backup__V1__VzdumpOptions *options);
 /* Errors: ATL_E_INVALID the options contradict each other. */
 ATL_MUST_CHECK enum atl_code backup_selection_check(const Atoll__Backup__V1__VzdumpOptions *options,

@@ -102,6 +102,22 @@ static void a_mount_point_is_included_unless_it_has_backup_0(void **state)
                                                          strcmp(row->children[i]->name, "s:100/a.raw") == 0);
 }
 
+static void data_without_a_backup_is_found(ATL_UNUSED void **state)
+{
+    static const char container[] = "mp0: /srv,mp=/a\nmp1: /srv,mp=/b,backup=0\nmp2: /srv,mp=/c,ro=1\n"
+                                    "mp3: local:vm-100-disk-1,mp=/d\nunused0: local:vm-100-disk-2\n";
+    static const char vm[] = "scsi1: claims:9999/vm-9999-pvc-1.raw,backup=0\n";
+    struct backup_guests guests = {0};
+    backup_guests_add(&guests, "nodes/n/lxc/100.conf", container, strlen(container), &arena);
+    backup_guests_add(&guests, "nodes/n/qemu-server/101.conf", vm, strlen(vm), &arena);
+    assert_string_equal(backup_guest_omissions(&guests.items[0], &arena), "mp0,unused0");
+    assert_null(backup_guest_omissions(&guests.items[1], &arena));
+    assert_true(backup_guest_volumes(&guests.items[1], &arena)->children[0]->included);
+    assert_false(backup_is_lone_claim(&guests, "claims:9999/vm-9999-pvc-1.raw"));
+    assert_true(backup_is_lone_claim(&guests, "claims:vm-9999-pvc-2"));
+    assert_false(backup_is_lone_claim(&guests, "my-pvc-store:vm-9999-disk-2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -110,6 +126,7 @@ int main(void)
         cmocka_unit_test(notes_expand_variables_and_escapes_once),
         cmocka_unit_test(selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone),
         cmocka_unit_test(a_mount_point_is_included_unless_it_has_backup_0),
+        cmocka_unit_test(data_without_a_backup_is_found),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     atl_arena_done(&arena);

@@ -11,6 +11,7 @@
 #include "core/guest/traits.h"
 #include "core/vm/update.h"
 #include "pure/array.h"
+#include "pure/claim.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/pve_limits.h"
@@ -31,8 +32,8 @@ enum {
 
 bool compute_backup_includes(const struct compute_disk *disk)
 {
-    return compute_disk_has_state(disk) &&
-           (disk->drive == NULL || !disk->drive->has_backup || disk->drive->backup);
+    return compute_disk_has_state(disk) && (disk->drive == NULL || !disk->drive->has_backup ||
+                                            disk->drive->backup || atl_volid_is_claim(disk->volid));
 }
 
 char *compute_backup_device(const char *drive, struct atl_arena *arena)
@@ -318,7 +319,26 @@ static bool is_still_attached(const struct planner *planner, const struct comput
     const struct compute_disk *present =
         compute_disk_find(planner->input->present, disk->name, planner->arena);
     return present != NULL && strcmp(present->volid, disk->volid) == 0 &&
-           !(planner->input->is_unfinished && compute_backup_includes(present));
+           !(planner->input->is_unfinished && compute_backup_includes(present) &&
+             !atl_volid_is_claim(present->volid));
+}
+
+/*
+ * Plans a persistent volume of Kubernetes. It outlives the VM, so the restore of the VM never replaces it.
+ * The saved data becomes a disk of the VM unless the volume is still attached.
+ */
+static enum atl_code plan_claim(struct planner *planner, struct compute_disk *disk,
+                                const Atoll__Backup__V1__ImageDisk *data, struct atl_error *err)
+{
+    const bool stays = is_still_attached(planner, disk);
+    add_remark(planner, atl_arena_format(
+                            planner->arena, "%s: the persistent volume '%.200s' %s", disk->name, disk->volid,
+                            stays ? "keeps its present data; a restore under a new id gets the saved data"
+                                  : "comes back as a disk of this VM"));
+    if (stays)
+        return ATL_OK;
+    disk->drive->has_backup = false;
+    return plan_data(planner, disk, data, err);
 }
 
 static enum atl_code plan_disk(struct planner *planner, struct compute_disk *disk, struct atl_error *err)
@@ -330,6 +350,8 @@ static enum atl_code plan_disk(struct planner *planner, struct compute_disk *dis
                                 arena);
     if (!compute_disk_has_state(disk))
         return ATL_OK;
+    if (data != NULL && disk->drive != NULL && atl_volid_is_claim(disk->volid))
+        return plan_claim(planner, disk, data, err);
     if (data != NULL)
         return plan_data(planner, disk, data, err);
     if (map_field(planner, disk->name, 0) != NULL)

@@ -8,6 +8,8 @@
 #include "vm/qmp.h"
 #include "vm/volumes/operation.h"
 
+#define NOT_FROZEN "the guest's file systems are not frozen: %s"
+
 enum { PING_S = 15, FREEZE_S = 60, THAW_PATIENCE_S = 3600 };
 
 static enum atl_code ask_agent(struct compute_vm_task *worker, const char *command, int timeout_s,
@@ -36,10 +38,13 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
     if (agent->has_freeze_fs && !agent->freeze_fs)
         return ATL_OK;
     if (ask_agent(worker, "guest-ping", PING_S, &error) != ATL_OK) {
-        /*
-         * Only log it: clients treat a warning as a failure, and many guests boot or run without their agent.
-         */
-        atl_task_log(worker->task, "the guest's file systems are not frozen: %s", error.text);
+        /* Other tasks only log it: clients treat a warning as a failure, and many guests lack their agent. */
+        if (worker->spec->backup != NULL)
+            atl_task_warn_undone(worker->task,
+                                 NOT_FROZEN "; start the guest agent, or give agent the option freeze-fs=0",
+                                 error.text);
+        else
+            atl_task_log(worker->task, NOT_FROZEN, error.text);
         return ATL_OK;
     }
     if (is_frozen(worker)) {
@@ -51,8 +56,10 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
     ATL_TRY(compute_vm_write_note(worker, "frozen", "1", err));
     if (ask_agent(worker, "guest-fsfreeze-freeze", FREEZE_S, &error) == ATL_OK)
         atl_task_log(worker->task, "froze the guest's file systems");
+    else if (worker->spec->backup != NULL)
+        atl_task_warn_undone(worker->task, NOT_FROZEN, error.text);
     else
-        atl_task_warn(worker->task, "the guest's file systems are not frozen: %s", error.text);
+        atl_task_warn(worker->task, NOT_FROZEN, error.text);
     return ATL_OK;
 }
 

@@ -197,6 +197,7 @@ function Uncovered() {
                 'vmid',
                 'name',
                 { title: labelOf('node'), cell: (row) => findGuest(toText(row.vmid))?.node },
+                { title: t('lacking'), cell: (row) => toText(row.volumes) || t('wholeGuest') },
             ]}
             link={(row) => `/guest/${toText(row.vmid)}`}
             empty={t('allCovered')}
