@@ -78,6 +78,12 @@ void atl_exemptions_add_needed(const struct atl_list *exemptions, const struct a
         add_exemption_line(exemptions, ATL_EXEMPT_VLANS, guest, lines);
 }
 
+void atl_exemptions_add_zone(const struct atl_list *exemptions, const char *zone, struct atl_buf *lines)
+{
+    if (!atl_exemptions_have(exemptions, ATL_EXEMPT_SENDERS, zone))
+        atl_buf_printf(lines, ATL_EXEMPT_SENDERS " %s # zone\n", zone);
+}
+
 const char *atl_exemptions_extend(const char *text, const char *lines, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%s%s%s", text, text[0] == '\0' || atl_text_ends(text, "\n") ? "" : "\n",

@@ -3,6 +3,8 @@
  * line has the kind and the identity of a guest, so an exemption never passes to the next guest with that id:
  *
  *     vlans 0123456789abcdef0123456789abcdef # 100
+ *
+ * A line of the kind `senders` has the name of a zone in place of the identity.
  */
 #ifndef ATL_PURE_EXEMPTIONS_H
 #define ATL_PURE_EXEMPTIONS_H
@@ -15,6 +17,8 @@
 #define ATL_EXEMPT_VLANS "vlans"
 /* It may send with the MAC addresses of other guests. */
 #define ATL_EXEMPT_MACS "macs"
+/* The zone takes the packets of its tunnels from any sender. */
+#define ATL_EXEMPT_SENDERS "senders"
 
 /* Returns a sorted list of "KIND IDENTITY". */
 struct atl_list atl_exemptions_read(const char *text, struct atl_arena *arena);
@@ -33,6 +37,8 @@ struct atl_exempt_guest {
 /* Appends the lines that keep the traffic of the guest working, unless `exemptions` has them. */
 void atl_exemptions_add_needed(const struct atl_list *exemptions, const struct atl_exempt_guest *guest,
                                struct atl_buf *lines);
+/* Appends the line that lets a zone keep its senders, unless `exemptions` has it. */
+void atl_exemptions_add_zone(const struct atl_list *exemptions, const char *zone, struct atl_buf *lines);
 /* Returns the text of the file with more lines. */
 const char *atl_exemptions_extend(const char *text, const char *lines, struct atl_arena *arena);
 

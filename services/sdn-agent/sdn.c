@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -135,6 +136,8 @@ static enum atl_code run_step(struct sdn *sdn, const struct sdn_step *step, stru
     switch (step->kind) {
     case SDN_CREATE_BRIDGE:
         return create_bridge(sdn, step, err);
+    case SDN_FILTER_VLANS:
+        return sdn->driver->filter_vlans(sdn->host, step->name, err);
     case SDN_ADD_ADDRESS:
         return sdn->driver->add_address(sdn->host, step->name, step->address, err);
     case SDN_LINK_UP:
@@ -310,6 +313,8 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
     sdn->node = program->node;
     sdn->loop = program->loop;
     sdn->bus = program->bus;
+    const struct passwd *qemu = getpwnam("libvirt-qemu");
+    sdn->qemu_uid = qemu != NULL ? qemu->pw_uid : 0;
     ATL_TRY(open_host(sdn, program->run_dir, program->state_dir, err));
     sdn->tree_cache = atl_tree_cache_open(
         sdn->bus, (const char *const[]){ATL_AUTHORIZER_PREFIXES, "nodes/", "sdn/", "priv/sdn/", ".state/sdn/",

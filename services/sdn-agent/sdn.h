@@ -55,6 +55,7 @@ struct sdn {
     const struct sdn_options *options;
     struct atl_program *program;
     const char *node;
+    uint32_t qemu_uid; /* 0: the node lacks the user of QEMU */
     struct atl_loop *loop;
     struct atl_bus *bus;
     struct atl_tree_cache *tree_cache; /* see sdn_start() for its files */

@@ -91,10 +91,24 @@ static void guests_keep_their_vlans_under_their_identity(void **state)
     config_tree_done(&tree);
 }
 
+static void tunnels_keep_their_senders_except_in_a_private_network(void **state)
+{
+    static const char zones[] = "vxlan: open\n\nvxlan: lab\n\tlocal-gateway 1\n\nsimple: plain\n\n"
+                                "vxlan: wide\n\tlocal-gateway 1\n\tpeers 10.0.0.1\n\nevpn: routed\n";
+    struct config_tree tree;
+    (void)state;
+    migrate(&tree, (const char *const[]){"sdn/running/zones.cfg", zones, NULL});
+    assert_string_equal(config_tree_text(&tree, ATL_EXEMPTIONS_FILE),
+                        "senders open # zone\nsenders wide # zone\nsenders routed # zone\n");
+    config_tree_done(&tree);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(guests_keep_their_vlans_under_their_identity),
-                                       cmocka_unit_test(zones_that_were_routed_to_each_other_get_a_rule),
-                                       cmocka_unit_test(a_firewall_that_did_not_filter_does_not_begin_to)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(tunnels_keep_their_senders_except_in_a_private_network),
+        cmocka_unit_test(guests_keep_their_vlans_under_their_identity),
+        cmocka_unit_test(zones_that_were_routed_to_each_other_get_a_rule),
+        cmocka_unit_test(a_firewall_that_did_not_filter_does_not_begin_to)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -73,8 +73,8 @@ static void add_exemption(struct node_checks *checks, const struct node_check *c
 }
 
 /* An administrator confirms a line by removing its comment. The lines of deleted guests have no effect. */
-static enum atl_code check_exempt_guests(struct atl_oneshot *call, struct node_checks *checks,
-                                         struct atl_error *err)
+static enum atl_code check_exemption_lines(struct atl_oneshot *call, struct node_checks *checks,
+                                           struct atl_error *err)
 {
     struct atl_file record;
     struct atl_file *files = NULL;
@@ -93,6 +93,14 @@ static enum atl_code check_exempt_guests(struct atl_oneshot *call, struct node_c
             atl_list_add(&ids, atl_arena_strndup(call->arena, name, strcspn(name, ".")), call->arena);
     }
     add_exemption(checks, &node_exempt_guests, "guests", &ids);
+
+    struct atl_list zones = {0};
+    for (size_t i = 0; i < unconfirmed.count; i++) {
+        const char *zone = atl_text_after(unconfirmed.items[i], ATL_EXEMPT_SENDERS " ");
+        if (zone != NULL)
+            atl_list_add(&zones, zone, call->arena);
+    }
+    add_exemption(checks, &node_exempt_senders, "senders", &zones);
     return ATL_OK;
 }
 
@@ -116,5 +124,5 @@ enum atl_code node_check_exemptions(struct atl_oneshot *call, struct node_checks
         if (atl_fw_section_find(files.cluster, ATL_FW_SET, routed[i]) != NULL)
             atl_list_add(&sets, routed[i], call->arena);
     add_exemption(checks, &node_exempt_zones, "zones", &sets);
-    return check_exempt_guests(call, checks, err);
+    return check_exemption_lines(call, checks, err);
 }

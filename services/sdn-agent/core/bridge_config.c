@@ -125,7 +125,8 @@ static void read_bridge_config(const struct sdn_iface *iface, const char *ports,
     struct sdn_bridge_config *bridge_config = &bridge_configs->items[bridge_configs->count];
     const struct sdn_option *mtu = sdn_iface_option(iface, "mtu");
     const char *nat = sdn_iface_get(iface, "atoll-nat");
-    *bridge_config = (struct sdn_bridge_config){0};
+    const char *aware = sdn_iface_get(iface, "bridge-vlan-aware");
+    *bridge_config = (struct sdn_bridge_config){.is_vlan_aware = aware != NULL && sdn_word_is_yes(aware)};
     (void)atl_copy(bridge_config->name, sizeof bridge_config->name, iface->name);
     const bool has_ports = ports[0] != '\0' && strcmp(ports, "none") != 0;
     bridge_config->may_create = iface->autostart && !has_ports;

@@ -11,6 +11,7 @@ const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *are
 {
     static const char *const texts[SDN_STEP_KINDS] = {
         [SDN_CREATE_BRIDGE] = "creating bridge ",
+        [SDN_FILTER_VLANS] = "turning on the VLAN filter of ",
         [SDN_LINK_UP] = "bringing up ",
         [SDN_FORWARD] = "turning on IPv4 forwarding (net.ipv4.ip_forward), which atoll-nat needs",
         [SDN_LOAD_NAT] = "loading nftables table 'ip atoll_nat' to masquerade the bridges with atoll-nat",
@@ -72,6 +73,8 @@ static void plan_bridge(const struct sdn_bridge_config *bridge_config, const str
     if ((link == NULL && !bridge_config->may_create) ||
         (link != NULL && !is_own_bridge(state, bridge_config->name)))
         return;
+    if (bridge_config->is_vlan_aware && (link == NULL || !link->is_vlan_aware))
+        add_step(plan, (struct sdn_step){.kind = SDN_FILTER_VLANS, .name = bridge_config->name});
     for (size_t i = 0; i < bridge_config->address_count; i++) {
         if (link == NULL || !has_address(state, link->index, &bridge_config->addresses[i]))
             add_step(plan, (struct sdn_step){.kind = SDN_ADD_ADDRESS,

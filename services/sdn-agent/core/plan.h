@@ -26,6 +26,7 @@ struct sdn_bridge_config {
     uint32_t mtu;    /* 0: the kernel's default */
     bool may_create; /* Atoll creates the bridge if it is missing */
     bool is_private; /* it leads only to guests: it has neither a port nor a router */
+    bool is_vlan_aware;
     bool nat;
     bool dhcp;
     struct atl_cidr dhcp_first;
@@ -68,6 +69,7 @@ struct sdn_state {
 
 enum sdn_step_kind {
     SDN_CREATE_BRIDGE,
+    SDN_FILTER_VLANS,
     SDN_ADD_ADDRESS,
     SDN_LINK_UP,
     SDN_FORWARD,

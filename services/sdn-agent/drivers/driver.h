@@ -16,6 +16,8 @@ struct sdn_driver {
      * ATL_E_IO. */
     enum atl_code (*create_bridge)(void *self, const char *name, uint32_t mtu, const uint8_t *mac,
                                    int *ret_index, struct atl_error *err);
+    /* Makes a bridge VLAN-aware. */
+    enum atl_code (*filter_vlans)(void *self, const char *name, struct atl_error *err);
     enum atl_code (*remove_link)(void *self, const char *name, struct atl_error *err);
     enum atl_code (*add_address)(void *self, const char *name, const struct atl_cidr *address,
                                  struct atl_error *err);

@@ -307,6 +307,23 @@ static enum atl_code create_bridge(void *self, const char *name, uint32_t mtu, c
     return code;
 }
 
+static enum atl_code filter_vlans(void *self, const char *name, struct atl_error *err)
+{
+    char buffer[SDN_REQUEST_MAX] = {0};
+    struct ifinfomsg *info = NULL;
+    struct nlmsghdr *header = sdn_netlink_link_request(buffer, RTM_NEWLINK, 0, &info);
+    mnl_attr_put_strz(header, IFLA_IFNAME, name);
+    struct nlattr *nest = mnl_attr_nest_start(header, IFLA_LINKINFO);
+    mnl_attr_put_strz(header, IFLA_INFO_KIND, "bridge");
+    struct nlattr *data = mnl_attr_nest_start(header, IFLA_INFO_DATA);
+    mnl_attr_put_u8(header, IFLA_BR_VLAN_FILTERING, 1);
+    mnl_attr_nest_end(header, data);
+    mnl_attr_nest_end(header, nest);
+    if (!sdn_netlink_run(self, header, NULL, NULL))
+        return sdn_netlink_fail(err, "cannot turn on the VLAN filter of", name);
+    return ATL_OK;
+}
+
 static enum atl_code remove_link(void *self, const char *name, struct atl_error *err)
 {
     char buffer[SDN_REQUEST_MAX];
@@ -439,6 +456,7 @@ const struct sdn_driver sdn_driver_linux = {
     .name = "linux",
     .observe = read_state,
     .create_bridge = create_bridge,
+    .filter_vlans = filter_vlans,
     .remove_link = remove_link,
     .add_address = add_address,
     .set_up = set_up,

@@ -5,7 +5,11 @@
 #include "core/firewall/facts.h"
 #include "drivers/conntrack.h"
 #include "firewall/state.h"
+#include "io/fs.h"
 #include "io/log.h"
+#include "pure/fnv.h"
+
+enum { HOLDINGS_BYTES_MAX = 64 << 20 };
 
 /* On a plain bridge, only the node's own network there tells the address of a guest from that of any host. */
 static bool is_neighbour(const char *facts, const struct sdn_fw_holding *holding, struct atl_arena *arena)
@@ -47,6 +51,35 @@ static void end_connections(const struct sdn_firewall *firewall, const struct sd
         atl_log(ATL_WARNING, "firewall-failed", "the connections of a removed guest stay: %s", err.text);
 }
 
+/* The file is in the run folder, because a boot also ends all connections. */
+static const char *holdings_path(const struct sdn *sdn, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s/" SDN_FW_HOLDINGS_FILE, sdn->record.folder);
+}
+
+void sdn_fw_recall_holdings(struct sdn_firewall *firewall)
+{
+    struct atl_arena *arena = &firewall->holdings_arena;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (atl_fs_read(holdings_path(firewall->sdn, arena), HOLDINGS_BYTES_MAX, NULL, &text, NULL) == ATL_OK)
+        firewall->holdings = sdn_fw_holdings_read(text.data ?: "", arena);
+}
+
+static void save_holdings(struct sdn_firewall *firewall, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct atl_error err = {0};
+    atl_buf_text(&text, "");
+    sdn_fw_holdings_write(&firewall->holdings, &text);
+    const uint64_t hash = atl_fnv64(ATL_FNV64_INIT, text.data, text.length);
+    if (hash == firewall->saved_holdings_hash)
+        return;
+    if (atl_fs_replace(holdings_path(firewall->sdn, arena), text.data, text.length, NULL, &err) == ATL_OK)
+        firewall->saved_holdings_hash = hash;
+    else
+        atl_log(ATL_WARNING, "firewall-failed", "cannot save the addresses of the guests: %s", err.text);
+}
+
 void sdn_fw_forget_connections(struct sdn_firewall *firewall)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
@@ -64,4 +97,5 @@ void sdn_fw_forget_connections(struct sdn_firewall *firewall)
     atl_arena_done(&firewall->holdings_arena);
     firewall->holdings_arena = arena;
     firewall->holdings = holdings;
+    save_holdings(firewall, &scratch);
 }

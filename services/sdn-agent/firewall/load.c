@@ -604,6 +604,7 @@ struct sdn_firewall *sdn_firewall_open(struct sdn *sdn)
     firewall->is_suspended = access(path_of(sdn, SDN_FW_SUSPENDED_FILE, &arena), F_OK) == 0;
     firewall->is_outdated = firewall->has_new_holdings = true;
     adopt_tables(firewall);
+    sdn_fw_recall_holdings(firewall);
     if (!firewall->is_suspended)
         load_saved_rules(sdn);
     atl_tree_cache_on_change(sdn->tree_cache, "", on_file_change, firewall);
@@ -635,6 +636,8 @@ void sdn_firewall_close(struct sdn_firewall **pointer)
 
 enum atl_code sdn_firewall_tear_down(struct sdn *sdn, struct atl_error *err)
 {
+    ATL_FREE_AT_EXIT char *holdings = atl_format("%s/" SDN_FW_HOLDINGS_FILE, sdn->record.folder);
+    (void)unlink(holdings); /* it may be missing */
     ATL_TRY(sdn_nft_run(sdn->host, sdn_fw_barrier_removal, NULL, err));
     return remove_tables(sdn, err);
 }

@@ -14,6 +14,8 @@
 #define SDN_FW_SUSPENDED_FILE "firewall.suspended"
 /* In its run folder, while a faulty rule keeps a last good chain. */
 #define SDN_FW_INVENTORY_FILE "firewall.loaded"
+/* In its run folder: the addresses that the guests held at the last comparison. */
+#define SDN_FW_HOLDINGS_FILE "firewall.holdings"
 /* Each node's management networks, the words of core/firewall/facts.h, and "suspended". */
 #define SDN_FW_NODES_FOLDER ".state/sdn/firewall/"
 
@@ -81,6 +83,7 @@ struct sdn_firewall {
     char *plugged; /* the words of facts.h for the ports that differ from their guests' files, or NULL */
     struct atl_arena holdings_arena;
     struct sdn_fw_holdings holdings; /* of all guests, at the last comparison */
+    uint64_t saved_holdings_hash;
     bool has_new_holdings;
     bool has_lost_holdings;
     struct sdn_fw_log *log;
@@ -123,6 +126,8 @@ bool sdn_fw_port_follow(const struct sdn_firewall *firewall, const char *node, s
 
 /* Removes the connections of the interfaces and addresses that guests have lost since the last call. */
 void sdn_fw_forget_connections(struct sdn_firewall *firewall);
+/* Reads the holdings that the previous run of the agent has saved. */
+void sdn_fw_recall_holdings(struct sdn_firewall *firewall);
 
 /* --- advice.c --- */
 

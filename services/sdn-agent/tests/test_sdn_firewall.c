@@ -232,7 +232,10 @@ static void test_connections_end_with_their_holder(void **state)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
-        const struct sdn_fw_holdings before = list_holdings(cases[i].before[0], cases[i].before[1], &arena);
+        const struct sdn_fw_holdings listed = list_holdings(cases[i].before[0], cases[i].before[1], &arena);
+        ATL_BUF_AT_EXIT struct atl_buf saved = {0};
+        sdn_fw_holdings_write(&listed, &saved);
+        const struct sdn_fw_holdings before = sdn_fw_holdings_read(saved.data, &arena);
         const struct sdn_fw_holdings after = list_holdings(cases[i].after[0], cases[i].after[1], &arena);
         const struct sdn_fw_holdings ended = sdn_fw_holdings_ended(&before, &after, &arena);
         const char *text = "";

@@ -2,6 +2,7 @@
 #include "atl_test.h"
 
 #include "core/plan.h"
+#include "pure/text.h"
 
 static const char quickstart[] = "auto vmbr0\n"
                                  "iface vmbr0 inet static\n"
@@ -78,15 +79,11 @@ static void all_is_right(struct bench *bench)
 static const char *step_to_text(enum sdn_step_kind kind)
 {
     static const char *const texts[SDN_STEP_KINDS] = {
-        [SDN_CREATE_BRIDGE] = "make-bridge",
-        [SDN_ADD_ADDRESS] = "add-address",
-        [SDN_LINK_UP] = "link-up",
-        [SDN_FORWARD] = "forward",
-        [SDN_LOAD_NAT] = "load-nat",
-        [SDN_REMOVE_NAT] = "drop-nat",
-        [SDN_STOP_DHCP] = "stop-dhcp",
-        [SDN_START_DHCP] = "start-dhcp",
-        [SDN_REMOVE_BRIDGE] = "remove-bridge",
+        [SDN_CREATE_BRIDGE] = "make-bridge", [SDN_FILTER_VLANS] = "filter-vlans",
+        [SDN_ADD_ADDRESS] = "add-address",   [SDN_LINK_UP] = "link-up",
+        [SDN_FORWARD] = "forward",           [SDN_LOAD_NAT] = "load-nat",
+        [SDN_REMOVE_NAT] = "drop-nat",       [SDN_STOP_DHCP] = "stop-dhcp",
+        [SDN_START_DHCP] = "start-dhcp",     [SDN_REMOVE_BRIDGE] = "remove-bridge",
     };
     atl_assert(kind < SDN_STEP_KINDS);
     return texts[kind];
@@ -113,6 +110,19 @@ static void an_empty_host_is_set_up_in_order(void **state)
     assert_int_equal(bench->bridge_configs.warnings.count, 0);
     assert_string_equal(plan_text(bench),
                         "make-bridge vmbr0\nadd-address vmbr0\nlink-up vmbr0\nforward\nload-nat\n");
+}
+
+static void an_own_bridge_is_as_vlan_aware_as_the_file_says(void **state)
+{
+    struct bench *bench = *state;
+    const char *aware = atl_arena_format(&bench->arena, "%s\tbridge-vlan-aware yes\n", quickstart);
+    read_file(bench, aware);
+    assert_true(atl_text_begins(plan_text(bench), "make-bridge vmbr0\nfilter-vlans vmbr0\n"));
+    all_is_right(bench);
+    read_file(bench, aware);
+    assert_string_equal(plan_text(bench), "filter-vlans vmbr0\n");
+    bench->links[0].is_vlan_aware = true;
+    assert_string_equal(plan_text(bench), "");
 }
 
 static void a_correct_host_needs_no_steps(void **state)
@@ -236,6 +246,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_empty_host_is_set_up_in_order, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_own_bridge_is_as_vlan_aware_as_the_file_says, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_correct_host_needs_no_steps, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_missing_objects_are_recreated, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_bridge_with_ports_of_the_machine_or_of_somebody_else_is_only_used,

@@ -216,9 +216,36 @@ static void test_a_line_that_frr_has_dropped_is_noticed(void **state)
         sdn_frr_find_unrouted_link(wanted, strstr(wanted, "interface eth1"), has_link_except_gone, &arena));
 }
 
+static void test_a_tunnel_takes_strangers_only_if_it_must(void **state)
+{
+#define EVPN_ZONE "evpn: aa\n\tcontroller ev\n\tvrf-vxlan 9\n== controllers.cfg\nevpn: ev\n\tasn 65000\n"
+#define PEERS     "\tpeers 10.0.0.1,10.0.0.7\n"
+#define EXEMPT    "== exemptions\nsenders aa # zone\n"
+    static const char *const cases[][2] = {
+        {"vxlan: aa\n", "} ip daddr 10.0.0.1 ip saddr { 10.0.0.2, 10.0.0.3 } accept\n"},
+        {"vxlan: aa\n", "output udp dport 4789 @th,96,24 { 5 } meta skuid 64055 drop\n"},
+        {("vxlan: aa\n" EXEMPT), "input udp dport 4789 @th,96,24 { 5 } accept\n"},
+        {("vxlan: aa\n" EXEMPT), "guests udp dport 4789 ip daddr { 10.0.0.1, 10.0.0.2, 10.0.0.3 } drop\n"},
+        {("vxlan: aa\n" PEERS EXEMPT),
+         "insert rule bridge atoll_tunnels guests udp dport 4789 @th,96,24 { 5 } accept"},
+        {EVPN_ZONE, "} ip daddr 10.0.0.1 ip saddr { 10.0.0.2, 10.0.0.3 } accept\n"},
+        {(EVPN_ZONE PEERS), "} ip daddr 10.0.0.1 accept\n"}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const char *text = zones_case_compile(
+            atl_arena_format(&arena, "== vnets.cfg\nvnet: v1\n\tzone aa\n\ttag 5\n== zones.cfg\n%s",
+                             cases[i][0]),
+            &arena);
+        if (strstr(text, cases[i][1]) == NULL)
+            fail_msg("case %zu: %s", i, text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_tunnel_takes_strangers_only_if_it_must),
         cmocka_unit_test(test_a_line_that_frr_has_dropped_is_noticed),
         cmocka_unit_test(test_a_gateway_takes_no_network_of_the_node),
         cmocka_unit_test(test_cases_compile_as_recorded),

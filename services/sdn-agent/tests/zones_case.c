@@ -7,6 +7,7 @@
 #include "core/zones/check.h"
 #include "core/zones/frr.h"
 #include "core/zones/plan.h"
+#include "pure/exemptions.h"
 
 const char *zones_case_file(const char *text, const char *name, struct atl_arena *arena)
 {
@@ -92,6 +93,13 @@ static void add_keys(const struct sdn_config *config, struct sdn_node_facts *fac
     facts->published = facts->held = published;
 }
 
+static const char *skip_frame(const char *rules)
+{
+    for (const char *end; (end = strstr(rules, "\n}\n")) != NULL;)
+        rules = end + strlen("\n}\n");
+    return rules;
+}
+
 const char *zones_case_compile(const char *text, struct atl_arena *arena)
 {
     static const struct sdn_cluster_node nodes[] = {
@@ -104,6 +112,8 @@ const char *zones_case_compile(const char *text, struct atl_arena *arena)
                                    .kernel = &kernel,
                                    .resolver = "search test\nnameserver 198.51.100.53\n"};
     struct atl_error err = {0};
+    facts.exemptions = atl_exemptions_read(zones_case_file(text, "exemptions", arena), arena);
+    facts.qemu_uid = 64055;
     if (sdn_config_check(&config, true, &err) != ATL_OK)
         return atl_arena_strdup(arena, err.text);
     add_keys(&config, &facts, arena);
@@ -124,6 +134,6 @@ const char *zones_case_compile(const char *text, struct atl_arena *arena)
     for (size_t i = 0; i < changes.count; i++)
         atl_buf_printf(&out, "%s\n", sdn_change_to_text(&changes.items[i], arena));
     atl_buf_printf(&out, "== rules\n%s%s== frr.conf\n%s", elements,
-                   wanted.tunnel_rules != NULL ? strstr(wanted.tunnel_rules, "add rule") : "", frr);
+                   wanted.tunnel_rules != NULL ? skip_frame(wanted.tunnel_rules) : "", frr);
     return atl_arena_strdup(arena, out.data);
 }

@@ -5,6 +5,7 @@
 #include "drivers/port_links.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "pure/exemptions.h"
 #include "pure/fnv.h"
 #include "pure/stored_format.h"
 #include "zones/state.h"
@@ -73,7 +74,7 @@ static enum atl_code load_rules(struct sdn_zones *zones, struct sdn_snapshot *sn
 static void guard_tunnels(struct sdn_zones *zones, struct sdn_pass *pass)
 {
     struct atl_error err = {0};
-    const bool is_due = sdn_stored_format(zones->sdn) >= ATL_STORED_FORMAT_SEPARATION;
+    const bool is_due = pass->facts.format >= ATL_STORED_FORMAT_SEPARATION;
     if (pass->wanted.routing == NULL) /* the pass has failed before it compiled the zones */
         return;
     if (sdn_nft_table_keep(zones->sdn->host, &zones->tunnel_rules, sdn_tunnel_rules_removal,
@@ -224,8 +225,9 @@ static void on_batch(void *user)
 
 void sdn_follow_start(struct sdn_zones *zones)
 {
-    static const char *const folders[] = {"nodes/", SDN_ENDS_FOLDER, ".state/directory/", SDN_KEYS_PATH,
-                                          SDN_ROTATION_PATH};
+    static const char *const folders[] = {
+        "nodes/",          SDN_ENDS_FOLDER,     ".state/directory/",   SDN_KEYS_PATH,
+        SDN_ROTATION_PATH, ATL_EXEMPTIONS_FILE, ATL_STORED_FORMAT_FILE};
     zones->pool = atl_pool_new(
         &(const struct atl_pool_options){.loop = zones->sdn->loop, .threads = 1, .queue_max = 1});
     for (size_t i = 0; i < ATL_COUNT(folders); i++)

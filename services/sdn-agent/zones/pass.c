@@ -6,6 +6,7 @@
 #include "drivers/devices.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
+#include "pure/exemptions.h"
 #include "pure/text.h"
 #include "zones/state.h"
 
@@ -32,6 +33,10 @@ struct sdn_node_facts sdn_read_facts(const struct sdn *sdn, bool needs_guests, s
         resolver.length > 0)
         facts.resolver = atl_arena_strdup(arena, resolver.data);
     sdn_keys_read(sdn, &facts, arena);
+    const struct atl_file *exemptions = atl_tree_cache_get(sdn->tree_cache, ATL_EXEMPTIONS_FILE);
+    facts.exemptions = atl_exemptions_read(exemptions != NULL ? exemptions->bytes : "", arena);
+    facts.format = sdn_stored_format(sdn);
+    facts.qemu_uid = sdn->qemu_uid;
     if (needs_guests)
         facts.nics = sdn_zones_nics(sdn, arena);
     return facts;

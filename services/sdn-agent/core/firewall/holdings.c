@@ -99,3 +99,30 @@ struct sdn_fw_holdings sdn_fw_holdings_ended(const struct sdn_fw_holdings *befor
     }
     return ended;
 }
+
+void sdn_fw_holdings_write(const struct sdn_fw_holdings *holdings, struct atl_buf *out)
+{
+    for (size_t i = 0; i < holdings->count; i++) {
+        const struct sdn_fw_holding *one = &holdings->items[i];
+        atl_buf_printf(out, "%d%d\t%s\t%s\t%s\n", one->is_near, one->is_own, one->bridge, one->address,
+                       one->mac);
+    }
+}
+
+struct sdn_fw_holdings sdn_fw_holdings_read(const char *text, struct atl_arena *arena)
+{
+    struct sdn_fw_holdings holdings = {0};
+    char *rest = atl_arena_strdup(arena, text);
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *flags = strsep(&line, "\t");
+        const char *bridge = strsep(&line, "\t");
+        const char *address = strsep(&line, "\t");
+        if (line != NULL && strlen(flags) == 2)
+            add_holding(&holdings,
+                        (struct sdn_fw_holding){bridge, address, line, flags[0] == '1', flags[1] == '1'},
+                        arena);
+    }
+    if (holdings.count > 0)
+        qsort(holdings.items, holdings.count, sizeof *holdings.items, by_holding);
+    return holdings;
+}

@@ -3,6 +3,7 @@
 #define SDN_CORE_FIREWALL_HOLDINGS_H
 
 #include "core/addresses/users.h"
+#include "pure/buf.h"
 
 /* The texts are never NULL. */
 struct sdn_fw_holding {
@@ -28,5 +29,10 @@ struct sdn_fw_holdings sdn_fw_holdings_list(const struct sdn_config *config,
 /* Lists what has ended, unless a guest has shared it and still has it. The result borrows from `before`. */
 struct sdn_fw_holdings sdn_fw_holdings_ended(const struct sdn_fw_holdings *before,
                                              const struct sdn_fw_holdings *after, struct atl_arena *arena);
+
+/* Appends a line for each holding, so that a restarted agent can compare with them. */
+void sdn_fw_holdings_write(const struct sdn_fw_holdings *holdings, struct atl_buf *out);
+/* Reads such lines, and skips the faulty ones. */
+struct sdn_fw_holdings sdn_fw_holdings_read(const char *text, struct atl_arena *arena);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "core/ports/port.h"
 #include "core/zones/compiler.h"
+#include "pure/exemptions.h"
 #include "pure/map.h"
 
 const char sdn_tunnel_rules_removal[] = "add table inet atoll_tunnels\ndelete table inet atoll_tunnels\n"
@@ -20,7 +21,9 @@ struct tunnel_group {
     const char *ends; /* the peers and the node itself */
     struct atl_list ids;
     uint32_t port;
-    bool learns_peers; /* BGP tells them */
+    bool learns_peers;  /* BGP can tell ends outside the cluster */
+    bool is_exempt;     /* it takes packets from any sender */
+    bool admits_guests; /* it is exempt, and a guest may be one of its peers */
 };
 
 static const char *join_with_commas(const struct atl_list *list, struct atl_arena *arena)
@@ -38,6 +41,15 @@ static void add_tunnel_end(struct atl_list *list, const struct sdn_tunnel *tunne
         atl_list_add(list, atl_arena_strdup(arena, address.text), arena);
 }
 
+/* By default, a controller has sessions only with the nodes, so BGP can tell no other end. */
+static bool has_outside_sessions(const struct sdn_compiler *compiler,
+                                 const Atoll__Sdn__V1__ZoneSettings *zone)
+{
+    const Atoll__Sdn__V1__ControllerSettings *controller =
+        sdn_config_controller(compiler->config, zone->controller)->settings;
+    return controller->peers != NULL || controller->fabric != NULL || zone->n_secondary_controllers > 0;
+}
+
 static struct tunnel_group describe_tunnels(const struct sdn_compiler *compiler,
                                             const struct sdn_zone_state *state)
 {
@@ -45,14 +57,19 @@ static struct tunnel_group describe_tunnels(const struct sdn_compiler *compiler,
     const struct sdn_tunnel *tunnel = &state->tunnel;
     struct atl_arena *arena = compiler->arena;
     struct atl_list addresses = {0};
+    const bool is_evpn = sdn_zone_is(state->zone, "evpn");
     struct tunnel_group group = {.family = tunnel->local.family == ATL_IPV6 ? "ip6" : "ip",
                                  .local = tunnel->local.text,
                                  .port = settings->has_vxlan_port ? settings->vxlan_port : SDN_VXLAN_PORT,
-                                 .learns_peers = sdn_zone_is(state->zone, "evpn")};
+                                 .learns_peers = is_evpn && has_outside_sessions(compiler, settings)};
+    group.is_exempt = atl_exemptions_have(&compiler->facts->exemptions, ATL_EXEMPT_SENDERS, state->zone->id);
+    group.admits_guests = group.is_exempt && settings->peers != NULL;
     for (size_t i = 0; i < tunnel->peer_count; i++)
         add_tunnel_end(&addresses, tunnel, tunnel->peers[i], arena);
-    for (size_t i = 0; i < compiler->facts->node_count && group.learns_peers; i++)
-        add_tunnel_end(&addresses, tunnel, sdn_node_end(&compiler->facts->nodes[i], state->zone->id), arena);
+    for (size_t i = 0; i < compiler->facts->node_count && is_evpn; i++)
+        if (strcmp(compiler->facts->nodes[i].name, compiler->facts->node) != 0)
+            add_tunnel_end(&addresses, tunnel, sdn_node_end(&compiler->facts->nodes[i], state->zone->id),
+                           arena);
     group.peers = join_with_commas(&addresses, arena);
     add_tunnel_end(&addresses, tunnel, tunnel->local, arena);
     group.ends = join_with_commas(&addresses, arena);
@@ -66,8 +83,9 @@ static struct tunnel_group *find_tunnel_group(const struct sdn_compiler *compile
     if (state->zone == NULL || !(sdn_zone_is(state->zone, "vxlan") || sdn_zone_is(state->zone, "evpn")))
         return NULL;
     const struct tunnel_group own = describe_tunnels(compiler, state);
-    const char *key = atl_arena_format(compiler->arena, "%" PRIu32 " %d %s %s", own.port, own.learns_peers,
-                                       own.local, own.peers);
+    const char *key =
+        atl_arena_format(compiler->arena, "%" PRIu32 " %d%d%d %s %s", own.port, own.learns_peers,
+                         own.is_exempt, own.admits_guests, own.local, own.peers);
     struct tunnel_group *group = atl_map_get(groups, key);
     if (group == NULL)
         atl_map_put(groups, key, group = atl_arena_copy(compiler->arena, &own, sizeof own), compiler->arena);
@@ -99,13 +117,22 @@ static struct atl_map group_tunnels(const struct sdn_compiler *compiler)
 }
 
 /* The id lies 12 bytes after the start of UDP. A bridge sees single fragments, so it tests only the port. */
-static void write_tunnel_group(const struct tunnel_group *group, struct atl_buf *text,
+static void write_tunnel_group(const struct tunnel_group *group, uint32_t qemu_uid, struct atl_buf *text,
                                struct atl_arena *arena)
 {
     const char *ip = group->family;
     const char *packets = atl_arena_format(arena, "udp dport %" PRIu32 " @th,96,24 { %s }", group->port,
                                            join_with_commas(&group->ids, arena));
-    if (group->learns_peers && group->local[0] != '\0') {
+    if (group->admits_guests) { /* the rules of other zones drop all packets to the port */
+        atl_buf_printf(text, "insert rule bridge atoll_tunnels guests %s accept\n", packets);
+        return;
+    }
+    if (qemu_uid != 0) /* QEMU's user-mode network sends the packets of a guest from the node's address */
+        atl_buf_printf(text, "add rule inet atoll_tunnels output %s meta skuid %" PRIu32 " drop\n", packets,
+                       qemu_uid);
+    if (group->is_exempt) {
+        atl_buf_printf(text, "add rule inet atoll_tunnels input %s accept\n", packets);
+    } else if (group->learns_peers && group->local[0] != '\0') {
         atl_buf_printf(text, "add rule inet atoll_tunnels input %s %s daddr %s accept\n", packets, ip,
                        group->local);
     } else if (group->peers[0] != '\0') {
@@ -140,6 +167,7 @@ void sdn_compile_tunnel_rules(struct sdn_compiler *compiler)
         "table inet atoll_tunnels {\n"
         "  chain input { type filter hook input priority filter - 10; meta l4proto != udp accept; }\n"
         "  chain forward { type filter hook forward priority filter - 10; meta l4proto != udp accept; }\n"
+        "  chain output { type filter hook output priority filter - 10; meta l4proto != udp accept; }\n"
         "}\n"
         "table bridge atoll_tunnels {\n"
         "  set others { type ifname; }\n"
@@ -156,7 +184,7 @@ void sdn_compile_tunnel_rules(struct sdn_compiler *compiler)
     for (size_t i = 0; i < groups.count; i++) {
         const struct tunnel_group *group = groups.items[i].value;
         if (group->ids.count > 0)
-            write_tunnel_group(group, &text, compiler->arena);
+            write_tunnel_group(group, compiler->facts->qemu_uid, &text, compiler->arena);
     }
     if (text.length == 0)
         return;
