@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "pure/files.h"
 #include "pure/stored_format.h"
@@ -92,4 +93,18 @@ const char *atl_fw_keep_on(struct atl_fw_file *restored, const struct atl_fw_fil
     set_option(restored, "enable", "1", arena);
     set_option(restored, ATL_FW_NEEDS_SWITCHES, needs_switches ? "1" : NULL, arena);
     return file_to_text(restored, arena);
+}
+
+const char *atl_fw_empty_ip_filters(struct atl_fw_file *file, struct atl_arena *arena)
+{
+    static const char prefix[] = "ipfilter-net";
+    bool is_changed = false;
+    for (size_t i = 0; i < file->count && !file->is_unreadable; i++) {
+        struct atl_fw_section *set = file->sections[i];
+        if (set->part != ATL_FW_SET || strncasecmp(set->header.name ?: "", prefix, strlen(prefix)) != 0)
+            continue;
+        is_changed |= set->count > 0;
+        set->count = 0;
+    }
+    return is_changed ? file_to_text(file, arena) : NULL;
 }

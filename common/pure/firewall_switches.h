@@ -35,4 +35,7 @@ const char *atl_fw_keep_switches(const struct atl_fw_arrival *arrival, struct at
 const char *atl_fw_keep_on(struct atl_fw_file *restored, const struct atl_fw_file *present,
                            struct atl_arena *arena);
 
+/* Removes the entries of the sets ipfilter-netN. Returns the new text, or NULL without a change. */
+const char *atl_fw_empty_ip_filters(struct atl_fw_file *file, struct atl_arena *arena);
+
 #endif

@@ -175,6 +175,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     "virtual-guest/",
                                     "sdn/vnets.cfg",
                                     "sdn/firewall/",
+                                    COMPUTE_RUNNING_SUBNETS,
                                     COMPUTE_RESERVATIONS,
                                     ATL_TIES_VNETS,
                                     ATL_TIES_ZONES,

@@ -102,6 +102,15 @@ class FirewallDefaults(NodeCase):
             self.reaches(130, "10.63.0.99")
             return int(json.loads(self.shell("ip -json -stats link show vxlan_lab"))[0]["stats64"]["rx"]["packets"])
         self.assertEqual(count_arrivals(), 0)
+        frame = f'bytes.fromhex("08000000{tag:06x}00" + "ff" * 6 + "02" * 58)'
+        send = f"""python3 -c 'import socket; socket.socket(type=socket.SOCK_DGRAM).sendto({frame}, ("192.0.2.254", 4789))'"""
+        self.shell(send)
+        self.shell(f"setpriv --reuid libvirt-qemu {send} 2>&1 | grep 'not permitted'")
+
+        self.atoll("store", "put", "sdn/exemptions", "-", text_in="senders lab # zone\n")
+        self.assertIn("from any sender: lab.", self.exemptions())
+        wait_for("the exemption", 20, lambda: self.shell(send) == "" and count_arrivals() > 0)
+        self.atoll("store", "put", "sdn/exemptions", "-", text_in="\n")
         self.shell("nft delete table inet atoll_tunnels")
         wait_for("the repair of the rules", 20, lambda: "inet atoll_tunnels" in self.shell("nft list tables"))
 
@@ -180,6 +189,62 @@ class FirewallDefaults(NodeCase):
         self.refused(403, "setting the tag 'web'", tenant.put, config, tags="suspect;WEB")
         self.refused(403, "removing the tag 'suspect'", tenant.put, config, delete="tags")
         tenant.put(config, tags="suspect;own;webshop")
+
+    def test_a_tenant_cannot_add_an_address_to_a_set_that_the_rule_of_another_trusts(self) -> None:
+        self.atoll("network", "create", "front", "10.64.0.0/24")
+        self.addCleanup(self.atoll, "network", "delete", "front")
+        self.rest.post("/pools", poolid="guild")
+        self.rest.post(f"{CLUSTER}/groups", group="trusting")
+        tenant = self.client("dana@pve", ("/pool/guild", "PVEVMAdmin"), ("/pool/guild", "PVEPoolUser"), ("/sdn", "PVESDNUser"))
+        settings = {"memory": 64, "pool": "guild", "net0": "virtio,bridge=vmbr0", "ipconfig0": "ip=192.0.2.9/24"}
+        tenant.wait(tenant.post(self.env.path("qemu"), vmid=180, tags="front", **settings))
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(self.env.path("qemu", 180), **{"for-good": 1})))
+        config = self.env.path("qemu", 180, "config")
+        for name in ("+pool/guild", "+tag/front"):
+            self.rest.post(f"{CLUSTER}/groups/trusting", type="in", action="ACCEPT", source=name)
+            self.refused(403, f"names {name}", tenant.put, config, ipconfig0="ip=192.0.2.99/24")
+        self.refused(403, "names +pool/guild", tenant.post, self.env.path("qemu"), vmid=181, **settings)
+        tenant.put(config, ipconfig0="ip=192.0.2.9/24,gw=192.0.2.1")
+        self.rest.put(config, ipconfig0="ip=192.0.2.99/24")
+        tenant.put(config, net0="virtio,bridge=front", ipconfig0="ip=10.64.0.5/24")
+
+    def test_a_changed_interface_keeps_its_mac_address(self) -> None:
+        self.task("qemu", vmid=185, memory=64, net0="virtio,bridge=vmbr0")
+        config, before = self.env.path("qemu", 185, "config"), self.config("qemu", 185)["net0"]
+        self.rest.put(config, net0="virtio,bridge=vmbr0,tag=5")
+        self.assertEqual(self.config("qemu", 185)["net0"], before + ",tag=5")
+        self.rest.put(config, net0="virtio,bridge=vmbr0", net1=before)
+        self.assertNotEqual(self.config("qemu", 185)["net0"], before)
+
+    def test_only_the_clone_of_a_template_keeps_the_ip_filter(self) -> None:
+        self.task("qemu", vmid=190, memory=64)
+        sets = self.env.path("qemu", 190, "firewall/ipset")
+        for name in ("ipfilter-net0", "friends"):
+            self.rest.post(sets, name=name)
+            self.rest.post(f"{sets}/{name}", cidr="192.0.2.7")
+        self.task("qemu/190/clone", newid=191)
+        self.task("qemu/190/template")
+        self.task("qemu/190/clone", newid=192)
+        self.assertEqual([len(self.rest.get(self.env.path("qemu", vmid, f"firewall/ipset/{name}")))
+                          for vmid in (191, 192) for name in ("ipfilter-net0", "friends")], [0, 1, 1, 1])
+
+    def test_the_connections_of_a_guest_end_although_the_agent_was_down(self) -> None:
+        self.shell("ip address add 198.51.100.1/24 dev vmbr0")
+        self.addCleanup(self.shell, "ip address del 198.51.100.1/24 dev vmbr0")
+        self.rest.put(f"{CLUSTER}/options", enable=1, policy_in="ACCEPT")
+        self.addCleanup(self.rest.put, f"{CLUSTER}/options", delete="enable,policy_in")
+        self.task("qemu", vmid=195, memory=64, net0="virtio,bridge=vmbr0", ipconfig0="ip=198.51.100.5/24")
+        record = f"{self.env.node.run_dir}/sdn-agent/firewall.holdings"
+        wait_for("the record", 10, lambda: "198.51.100.5" in self.shell(f"cat {record} || true"))
+        self.shell("conntrack -I -p udp -s 198.51.100.5 -d 198.51.100.1 --sport 1 --dport 2 -t 300")
+        self.env.node.stop_and_wait("sdn-agent", lambda _: None)
+        self.addCleanup(self.env.node.wait_ready)
+        try:
+            self.rest.put(self.env.path("qemu", 195, "config"), delete="ipconfig0")
+            self.assertIn("198.51.100.5", self.shell("conntrack -L"))
+        finally:
+            self.env.node.control("atoll-sdn-agent", "u")
+        wait_for("the end of the connection", 20, lambda: "198.51.100.5" not in self.shell("conntrack -L"))
 
     def test_a_new_rule_that_refuses_is_in_force(self) -> None:
         place = self.env.path("firewall", "rules")

@@ -282,6 +282,15 @@ class Refusals(Case):
         self.assertEqual(shell("find /etc/pve/ -name '300.*'"), "")
         self.check_nothing_left(source, "running VM")
 
+    def test_a_protected_guest_is_refused_where_the_firewall_is_off(self) -> None:
+        env.rest.put("/cluster/firewall/options", enable=0)
+        self.addCleanup(env.rest.put, "/cluster/firewall/options", delete="enable")
+        source = self.open("qemu", 299).connect()
+        with self.assertRaisesRegex(Refused, "would lose its firewall"):
+            source.send_guest("memory: 64\n", [], "[OPTIONS]\nenable: 1\n")
+        source.quit(cleanup=True)
+        self.check_nothing_left(source, "would lose its firewall")
+
     def test_a_bad_stream_leaves_no_volume(self) -> None:
         Path(env.folder, "data").write_bytes(DATA)
         whole = output_of("qemu-img convert -O qcow2 data whole.qcow2; cat whole.qcow2")

@@ -123,6 +123,12 @@ class Settings(Power):
         config = self.node.api("get", self.node.guest(7411, "/config"))
         self.assertEqual((config["cipassword"], config["cores"]), (MASK, 2))
         self.assertEqual({row["key"]: row["value"] for row in self.node.api("get", self.node.guest(7411, "/pending"))}, config)
+        config = self.node.guest(7411, "/config")
+        self.atoll("api", "set", config, "--ostype", "l26")
+        self.assertRegex(self.stored_password(7411, MASK), r"^\$6\$")
+        with self.assertRaises(subprocess.CalledProcessError) as refusal:
+            self.atoll("api", "set", config, "--ostype", "win11")
+        self.assertIn("which Windows cannot use", refusal.exception.output)
 
     def test_a_stop_releases_the_volumes_unless_they_stay_active(self) -> None:
         for vmid in (7420, 7421):

@@ -140,7 +140,7 @@ static enum atl_code check_overrides(const struct restore_op *op, struct atl_err
             .table = &atl_msg_qemu_v1_Config, .next = &op->present->base, .set = after};
         after = compute_settings_after(&change, atl_request_arena(op->request));
     }
-    return compute_vm_check_config_permission(op->qemu, op->request, op->in->vmid, op->present,
+    return compute_vm_check_config_permission(op->qemu, op->request, op->in->vmid, op->in->pool, op->present,
                                               (const void *)after, err);
 }
 
@@ -153,8 +153,8 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
         compute_vm_keep_firewall(whole.config,
                                  compute_net_switches_except(compute_vm_net_switches(op->present),
                                                              compute_vm_net_switches(op->in->config)));
-    ATL_TRY(compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, op->present, whole.config,
-                                               err));
+    ATL_TRY(compute_vm_check_config_permission(op->qemu, op->request, whole.vmid, whole.pool, op->present,
+                                               whole.config, err));
     if (op->present == NULL)
         ATL_TRY(compute_vm_check_create_permission(op->qemu, op->request, &whole, err));
     (void)!compute_config_check(whole.config, &op->errors); /* errors are counted below */

@@ -19,6 +19,7 @@ struct clone_op { /* in the request's arena */
     Atoll__Lxc__V1__CloneRequest in;
     Atoll__Lxc__V1__TaskSpec *spec;
     struct compute_ct_doc clone;
+    bool is_of_template;
 };
 
 static void on_volume_list(const struct atl_reply *reply, void *user)
@@ -41,6 +42,7 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
                                                          .kind = &compute_ct_kind,
                                                          .vmid = op->in.newid,
                                                          .original = op->in.vmid,
+                                                         .original_is_template = op->is_of_template,
                                                          .pool = op->in.pool,
                                                          .spec = &op->spec->base,
                                                          .reserved = &op->spec->reserved,
@@ -71,6 +73,7 @@ static enum atl_code check_permissions(struct clone_op *op, const struct compute
     inherited.startup = source->now->config->startup;
     const struct compute_difference difference = {.kind = &compute_ct_kind,
                                                   .vmid = op->in.newid,
+                                                  .new_pool = op->in.pool,
                                                   .before = &inherited.base,
                                                   .after = &config->base,
                                                   .raw_after = op->clone.sections,
@@ -93,6 +96,7 @@ static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
         return atl_fail(err, ATL_E_ABSENT, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
                         target);
     ATL_TRY(compute_ct_load_doc(op->module, op->in.vmid, atl_request_arena(op->request), &source, err));
+    op->is_of_template = source.now->config->template_;
     const Atoll__Lxc__V1__CloneRequest request = op->in;
     bool running = compute_ct_refresh_guest(op->module, request.vmid) != NULL;
     ATL_TRY(compute_ct_clone_doc(&source, &request, running, &op->clone, err));

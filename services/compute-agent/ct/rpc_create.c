@@ -327,6 +327,7 @@ enum atl_code compute_ct_check_create(struct compute_ct_module *module, struct a
     const Atoll__Lxc__V1__Config *config = create->config;
     const struct compute_difference difference = {.kind = &compute_ct_kind,
                                                   .vmid = create->vmid,
+                                                  .new_pool = create->pool,
                                                   .before =
                                                       present != NULL ? &present->now->config->base : NULL,
                                                   .after = &config->base,

@@ -78,6 +78,9 @@ enum atl_code compute_check_claims(const struct compute_agent *compute, struct a
                               .claims = compute_new_claims(difference, arena)};
     if (walk.claims.count == 0)
         return ATL_OK;
+    const char *subnets =
+        atl_tree_cache_plain(atl_tree_cache_get(compute->tree_cache, COMPUTE_RUNNING_SUBNETS));
+    ATL_TRY(compute_claims_check_sets(&walk.claims, difference, subnets, arena, err));
     walk.is_held = atl_arena_array(arena, bool, walk.claims.count);
     walk.is_taken = atl_arena_array(arena, bool, walk.claims.count);
     atl_tree_cache_each(compute->tree_cache, COMPUTE_RESERVATIONS, compare_reservation, &walk);

@@ -6,6 +6,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "io/log.h"
 #include "pure/firewall_path.h"
+#include "pure/firewall_switches.h"
 #include "pure/retired.h"
 #include "task/preview.h"
 #include "tree/bin.h"
@@ -129,7 +130,15 @@ static void copy_firewall(const struct compute_guest_create_options *options, st
     const struct atl_file *rules =
         atl_tree_cache_get(options->compute->tree_cache, atl_firewall_path(options->original, &txn->arena));
     const char *path = atl_firewall_path(options->vmid, &txn->arena);
-    if (rules != NULL)
+    /* The IP filter of a guest has its own addresses, but that of a template is written for the clones. */
+    const char *emptied =
+        rules != NULL && !options->original_is_template
+            ? atl_fw_empty_ip_filters(atl_fw_file_read(path, rules->bytes, rules->size, &txn->arena),
+                                      &txn->arena)
+            : NULL;
+    if (emptied != NULL)
+        atl_txn_put(txn, path, emptied, strlen(emptied));
+    else if (rules != NULL)
         atl_txn_put(txn, path, rules->bytes, rules->size);
     else if (options->firewall != NULL)
         atl_txn_put(txn, path, options->firewall, strlen(options->firewall));

@@ -26,7 +26,8 @@ struct compute_guest_create_options {
     const char *task_type;                 /* NULL: the create task of the kind */
     uint32_t task_vmid;                    /* the guest that the task is named after, if task_type is set */
     char *const *warnings;                 /* added to a successful answer; NULL-terminated, or NULL */
-    bool revives;                          /* it restores a backup of the deleted guest that had this id */
+    bool original_is_template;
+    bool revives; /* it restores a backup of the deleted guest that had this id */
     /* Answers the request in place of a TaskRef. May be NULL. */
     void (*answer)(struct atl_request *request, const char *upid, void *user);
     void *user;

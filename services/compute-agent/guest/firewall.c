@@ -63,13 +63,18 @@ enum atl_code compute_firewall_is_idle(const struct compute_guest_task *guest, c
     return ATL_OK;
 }
 
+enum atl_code compute_firewall_refuse_arrival(struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    "the guest would lose its firewall, because the firewall of the target cluster is off; "
+                    "turn it on there, or turn the guest's firewall off");
+}
+
 enum atl_code compute_firewall_check_arrival(const struct compute_agent *compute, uint32_t vmid,
                                              const char *rules, struct atl_error *err)
 {
     if (!are_idle(vmid, rules, copy_cached(compute, ATL_FW_CLUSTER_PATH),
                   copy_cached(compute, ATL_STORED_FORMAT_FILE)))
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL,
-                    "the guest would lose its firewall, because the firewall of the target cluster is off; "
-                    "turn it on there, or turn the guest's firewall off");
+    return compute_firewall_refuse_arrival(err);
 }

@@ -22,6 +22,8 @@ struct tag_search {
     struct atl_arena *arena;
     const char *skipped; /* a prefix of paths, or NULL */
     struct atl_buf tags;
+    const char *pool; /* of the guest, or NULL */
+    bool is_pool_trusted;
 };
 
 static void add_guest_tags(const char *path, const struct atl_file *file, void *user)
@@ -50,13 +52,18 @@ static void add_trusted_tags(const char *path, const struct atl_file *file, void
 {
     struct tag_search *search = user;
     const enum atl_fw_scope scope = atl_fw_scope_of(path);
-    if (scope == ATL_FW_SCOPES || strstr(file->bytes, "+tag/") == NULL)
+    if (scope == ATL_FW_SCOPES)
+        return;
+    const bool names_pool = search->pool != NULL && compute_rules_name_pool(file->bytes, search->pool);
+    if (!names_pool && strstr(file->bytes, "+tag/") == NULL)
         return;
     const char *name = strrchr(path, '/') + 1;
     const char *guest = atl_arena_format(search->arena, "/vms/%.*s", (int)strcspn(name, "."), name);
-    if (scope != ATL_FW_GUEST ||
-        !atl_subject_may(&search->subject, guest, atl_priv_from_text("VM.Config.Network"), 0))
-        compute_tags_of_rules(file->bytes, &search->tags);
+    if (scope == ATL_FW_GUEST &&
+        atl_subject_may(&search->subject, guest, atl_priv_from_text("VM.Config.Network"), 0))
+        return;
+    compute_tags_of_rules(file->bytes, &search->tags);
+    search->is_pool_trusted |= names_pool;
 }
 
 static const char *take_tags(struct tag_search *search)
@@ -82,10 +89,14 @@ bool compute_tags_describe(const struct compute_agent *compute, struct atl_reque
     }
 
     if (compute_stored_format(compute) >= ATL_STORED_FORMAT_SEPARATION) {
+        const struct atl_pool *pool =
+            atl_acl_pool_of(search.subject.acl, false, atl_arena_format(arena, "%" PRIu32, difference->vmid));
+        search.pool = pool != NULL ? pool->id : difference->new_pool;
         atl_tree_cache_each(compute->tree_cache, "firewall/", add_trusted_tags, &search);
         atl_tree_cache_each(compute->tree_cache, "sdn/firewall/", add_trusted_tags, &search);
         atl_tree_cache_each(compute->all_guests, "nodes/", add_trusted_tags, &search);
         difference->trusted_tags = take_tags(&search);
+        difference->trusted_pool = search.is_pool_trusted ? search.pool : NULL;
     }
     if (difference->tag_policy.access != ATL_TAGS_EXISTING)
         return true;

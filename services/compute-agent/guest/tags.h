@@ -5,8 +5,8 @@
 #include "compute.h"
 
 /*
- * Fills tag_policy, existing_tags and trusted_tags of the difference, in the request's arena. Returns false,
- * and allows no tag, while the files of other nodes are needed, but not known yet.
+ * Fills tag_policy, existing_tags, trusted_tags and trusted_pool of the difference, in the request's arena.
+ * Returns false, and allows no tag, while the files of other nodes are needed, but not known yet.
  */
 bool compute_tags_describe(const struct compute_agent *compute, struct atl_request *request,
                            struct compute_difference *difference);

@@ -8,6 +8,7 @@
 #include "core/guest/cleanup.h"
 #include "core/migration/arrival.h"
 #include "ct/task.h"
+#include "guest/firewall.h"
 #include "guest/task_volumes.h"
 #include "migration/mtunnel.h"
 #include "pure/firewall_path.h"
@@ -209,6 +210,11 @@ static enum atl_code accept_config(const struct turn *turn, struct atl_error *er
     if (firewall != NULL && strlen(firewall) > FIREWALL_BYTES_MAX)
         return atl_fail(err, ATL_E_LIMIT, "firewall-config", "the text has more than %d bytes",
                         FIREWALL_BYTES_MAX);
+    bool is_idle = false;
+    if (firewall != NULL)
+        ATL_TRY(compute_firewall_is_idle(&tunnel->guest, firewall, &is_idle, err));
+    if (is_idle)
+        return compute_firewall_refuse_arrival(err);
     ATL_TRY(admit_command(turn, &admitted, err));
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     atl_buf_text(&text, admitted->config ?: "\n");

@@ -50,7 +50,8 @@ static enum atl_code admit_vm(struct admission *admission, struct atl_buf *out, 
     create.vmid = admission->vmid;
     atl_hardware_adopt(config, file.main->state->meta, admission->arena);
     choose_startup(admission, true, &config->startup);
-    ATL_TRY(compute_vm_check_config_permission(qemu, admission->request, create.vmid, NULL, config, err));
+    ATL_TRY(
+        compute_vm_check_config_permission(qemu, admission->request, create.vmid, NULL, NULL, config, err));
     ATL_TRY(compute_vm_check_create_permission(qemu, admission->request, &create, err));
     ATL_TRY(compute_vm_check_settings(qemu, admission->request, create.vmid, config, err));
     (void)!compute_config_check(config, errors); /* errors are counted below */

@@ -42,11 +42,12 @@ enum atl_code compute_vm_check_create_permission(const struct compute_vm_module 
 
 enum atl_code compute_vm_check_config_permission(const struct compute_vm_module *qemu,
                                                  struct atl_request *request, uint32_t vmid,
-                                                 const Atoll__Qemu__V1__Config *before,
+                                                 const char *new_pool, const Atoll__Qemu__V1__Config *before,
                                                  const Atoll__Qemu__V1__Config *after, struct atl_error *err)
 {
     const struct compute_difference difference = {.kind = &compute_vm_kind,
                                                   .vmid = vmid,
+                                                  .new_pool = new_pool,
                                                   .before = before != NULL ? &before->base : NULL,
                                                   .after = &after->base};
     return compute_check_settings(qemu->compute, request, &difference, err);
@@ -113,7 +114,7 @@ enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu,
                                                      .remove = remove,
                                                      .revert = revert};
     enum atl_code code = compute_vm_check_config_permission(
-        qemu, request, vmid, next, (const void *)compute_settings_after(&settings, arena), err);
+        qemu, request, vmid, NULL, next, (const void *)compute_settings_after(&settings, arena), err);
     const struct compute_drive *drives = set != NULL ? compute_drives(set, arena, &count) : NULL;
     for (size_t i = 0; code == ATL_OK && i < count; i++) {
         code = check_drive_kind(&change, compute_drive_is_cdrom(drives[i].drive));

@@ -219,8 +219,8 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     ATL_TRY(compute_check_pool_permission(qemu->compute, create_op->request, create_op->in->pool, err));
     ATL_TRY(compute_ha_check_add_permission(qemu->compute, create_op->request,
                                             create_op->in->has_ha_managed && create_op->in->ha_managed, err));
-    ATL_TRY(compute_vm_check_config_permission(qemu, create_op->request, create_op->in->vmid, NULL,
-                                               create_op->config, err));
+    ATL_TRY(compute_vm_check_config_permission(qemu, create_op->request, create_op->in->vmid,
+                                               create_op->in->pool, NULL, create_op->config, err));
     ATL_TRY(compute_vm_check_create_permission(qemu, create_op->request, create_op->in, err));
     if (compute_guest_file(qemu->compute, &compute_vm_kind, create_op->in->vmid) != NULL)
         ATL_TRY(compute_guest_fail_exists(&compute_vm_kind, qemu->compute->options.node, create_op->in->vmid,

@@ -6,6 +6,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "core/guest/restore.h"
+#include "core/vm/cloudinit.h"
 #include "core/vm/domxml.h"
 #include "core/vm/efi_keys.h"
 #include "core/vm/efi_store.h"
@@ -214,6 +215,17 @@ static void fill_vmgenid(Atoll__Qemu__V1__Config *set, struct atl_arena *arena)
     compute_uuid(random, set->vmgenid);
 }
 
+static enum atl_code adapt_password(const struct update *update, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(update->request);
+    struct compute_file file;
+    if (update->set == NULL || update->set->ostype == NULL ||
+        (update->remove != NULL && compute_list_has(update->remove, "cipassword")))
+        return ATL_OK;
+    ATL_TRY(compute_vm_load_config(update->qemu, update->vmid, arena, &file, NULL, err));
+    return compute_password_follow_ostype(update->set, compute_config_next(&file, arena), arena, err);
+}
+
 static enum atl_code check_permissions(struct update *update, struct atl_error *err)
 {
     ATL_TRY(
@@ -221,6 +233,7 @@ static enum atl_code check_permissions(struct update *update, struct atl_error *
     ATL_TRY(compute_vm_check_lock_permission(update->qemu, update->request, update->set_lock, err));
     ATL_TRY(compute_vm_check_change_permission(update->qemu, update->request, update->vmid, update->set,
                                                update->remove, update->revert, err));
+    ATL_TRY(adapt_password(update, err));
     return compute_vm_check_settings(update->qemu, update->request, update->vmid, update->set, err);
 }
 
@@ -387,6 +400,10 @@ static void begin_update(const struct update *from)
     struct update *update = atl_arena_new(arena, struct update);
     *update = *from;
     compute_request_normalize(update->set, arena);
+    struct compute_file file;
+    if (update->set != NULL && update->set->n_net > 0 &&
+        compute_vm_load_config(update->qemu, update->vmid, arena, &file, NULL, NULL) == ATL_OK)
+        compute_keep_macs(update->set, &file);
     compute_vm_fill_macs(update->qemu, update->set, arena);
     compute_vm_normalize_tags(update->qemu, update->set, arena);
     fill_vmgenid(update->set, arena);

@@ -115,11 +115,9 @@ ATL_MUST_CHECK enum atl_code compute_vm_check_create_permission(const struct com
                                                                 const Atoll__Qemu__V1__CreateRequest *in,
                                                                 struct atl_error *err);
 /* compute_check_settings() for a VM. before is NULL for a new one. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_config_permission(const struct compute_vm_module *qemu,
-                                                                struct atl_request *request, uint32_t vmid,
-                                                                const Atoll__Qemu__V1__Config *before,
-                                                                const Atoll__Qemu__V1__Config *after,
-                                                                struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_check_config_permission(
+    const struct compute_vm_module *qemu, struct atl_request *request, uint32_t vmid, const char *new_pool,
+    const Atoll__Qemu__V1__Config *before, const Atoll__Qemu__V1__Config *after, struct atl_error *err);
 /*
  * Checks a change with compute_check_settings(). Changing or removing a CD-ROM drive also needs
  * VM.Config.CDROM, any other drive VM.Config.Disk. remove, revert: lists of names, or NULL.

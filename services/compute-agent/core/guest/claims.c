@@ -4,11 +4,13 @@
 #include <string.h>
 #include <strings.h>
 
+#include "atoll/lxc/v1/lxc.pb-c.h"
 #include "atoll/sdn/v1/address.atl.h"
 #include "core/guest/ports.h"
 #include "core/vm/config.h"
 #include "pure/array.h"
 #include "pure/ip.h"
+#include "pure/lines.h"
 #include "pure/text.h"
 
 static void add_claim(struct compute_claims *claims, struct compute_claim claim, struct atl_arena *arena)
@@ -145,4 +147,47 @@ void compute_tags_of_rules(const char *text, struct atl_buf *tags)
         at += strlen("+tag/");
         atl_buf_printf(tags, "%.*s;", (int)strcspn(at, " \t\r\n#,\"'"), at);
     }
+}
+
+bool compute_rules_name_pool(const char *text, const char *pool)
+{
+    for (const char *at = text; (at = strstr(at, "+pool/")) != NULL;) {
+        at += strlen("+pool/");
+        const size_t length = strcspn(at, " \t\r\n#,\"'");
+        if (length == strlen(pool) && strncmp(at, pool, length) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns a set of the guest that the rule of another user names, or NULL. */
+static const char *find_trusted_set(const struct compute_difference *difference, struct atl_arena *arena)
+{
+    const void *after = difference->after;
+    const char *tags = difference->kind == &compute_vm_kind ? ((const Atoll__Qemu__V1__Config *)after)->tags
+                                                            : ((const Atoll__Lxc__V1__Config *)after)->tags;
+    char *rest = atl_arena_strdup(arena, tags ?: "");
+    for (const char *tag; (tag = atl_text_item(&rest, ";,")) != NULL;)
+        if (atl_tags_have(difference->trusted_tags, tag))
+            return atl_arena_format(arena, "+tag/%s", tag);
+    return difference->trusted_pool != NULL ? atl_arena_format(arena, "+pool/%s", difference->trusted_pool)
+                                            : NULL;
+}
+
+enum atl_code compute_claims_check_sets(const struct compute_claims *claims,
+                                        const struct compute_difference *difference, const char *subnets,
+                                        struct atl_arena *arena, struct atl_error *err)
+{
+    const char *set = claims->count > 0 ? find_trusted_set(difference, arena) : NULL;
+    for (size_t i = 0; set != NULL && i < claims->count; i++) {
+        const struct compute_claim *claim = &claims->items[i];
+        if (claim->kind == COMPUTE_CLAIM_ADDRESS &&
+            strstr(subnets ?: "", atl_arena_format(arena, "\tvnet %s\n", claim->bridge)) == NULL)
+            return atl_fail(
+                err, ATL_E_DENIED, claim->field,
+                "the address %s on '%s' needs Sys.Modify on /, because a firewall rule of another "
+                "user names %s; use DHCP or a vnet with subnets, or ask an administrator",
+                claim->value, claim->bridge, set);
+    }
+    return ATL_OK;
 }

@@ -4,7 +4,8 @@
 
 #include "core/guest/needs.h"
 
-#define COMPUTE_RESERVATIONS "sdn/addresses/"
+#define COMPUTE_RESERVATIONS    "sdn/addresses/"
+#define COMPUTE_RUNNING_SUBNETS "sdn/running/subnets.cfg"
 
 enum compute_claim_kind { COMPUTE_CLAIM_MAC, COMPUTE_CLAIM_ADDRESS, COMPUTE_CLAIM_NAME };
 
@@ -38,5 +39,18 @@ void compute_claims_match_guest(const struct compute_claims *claims, const char 
 
 /* Appends "TAG;" for each +tag/TAG in a file of the firewall. */
 void compute_tags_of_rules(const char *text, struct atl_buf *tags);
+
+/* True if a file of the firewall names +pool/POOL. */
+bool compute_rules_name_pool(const char *text, const char *pool);
+
+/*
+ * Refuses a new static address of a guest with a trusted tag or pool, because the rule of another user would
+ * then apply to that address. The subnets of a vnet are bound enough. `subnets` is the plain text of
+ * COMPUTE_RUNNING_SUBNETS, or NULL. Errors: ATL_E_DENIED.
+ */
+ATL_MUST_CHECK enum atl_code compute_claims_check_sets(const struct compute_claims *claims,
+                                                       const struct compute_difference *difference,
+                                                       const char *subnets, struct atl_arena *arena,
+                                                       struct atl_error *err);
 
 #endif

@@ -26,14 +26,16 @@ const char *compute_bridge_path(const struct compute_vnets *vnets, const char *b
 struct compute_difference {
     const struct compute_guest_kind *kind;
     uint32_t vmid;
+    const char *new_pool;           /* that a new guest joins; may be NULL */
     const ProtobufCMessage *before; /* NULL: a new guest */
     const ProtobufCMessage *after;
     const struct atl_section *raw_before; /* the sections with a container's lxc.* lines; NULL: none */
     const struct atl_section *raw_after;
-    struct compute_vnets vnets; /* compute_check_settings() fills it, and the next three */
+    struct compute_vnets vnets; /* compute_check_settings() fills it, and the next four */
     struct atl_tag_policy tag_policy;
     const char *existing_tags; /* of the guests that the caller may see; only for ATL_TAGS_EXISTING */
     const char *trusted_tags;  /* named by firewall rules that the caller may not change; may be NULL */
+    const char *trusted_pool;  /* the guest's pool, if such a rule names it; otherwise NULL */
     bool brings_files;         /* a template, a backup or another guest fills the volumes */
     bool owns_volumes;         /* the guest's existing volumes need no privilege, as in a rollback */
 };

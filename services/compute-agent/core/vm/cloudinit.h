@@ -57,4 +57,13 @@ const char *compute_cloudinit_settings(const Atoll__Qemu__V1__Config *config, st
 /* Is it a complete crypt(3) hash: MD5, bcrypt, SHA-256, SHA-512, scrypt or yescrypt? */
 bool compute_is_password_hash(const char *text);
 
+/*
+ * Follows a request that changes `ostype` without a new password. If the guest stops being Windows, `set`
+ * gets the stored clear text, for the caller to hash. Errors: ATL_E_INVALID the guest becomes Windows, and
+ * has a hash.
+ */
+ATL_MUST_CHECK enum atl_code compute_password_follow_ostype(Atoll__Qemu__V1__Config *set,
+                                                            const Atoll__Qemu__V1__Config *present,
+                                                            struct atl_arena *arena, struct atl_error *err);
+
 #endif

@@ -5,6 +5,7 @@
 #include "core/guest/traits.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
+#include "core/vm/domxml.h"
 
 const struct compute_drive *compute_cloudinit_drive(const Atoll__Qemu__V1__Config *config,
                                                     struct atl_arena *arena)
@@ -32,4 +33,21 @@ const char *compute_cloudinit_settings(const Atoll__Qemu__V1__Config *config, st
     }
     compute_file_write(&file, &text);
     return atl_arena_strdup(arena, text.data ?: "");
+}
+
+enum atl_code compute_password_follow_ostype(Atoll__Qemu__V1__Config *set,
+                                             const Atoll__Qemu__V1__Config *present, struct atl_arena *arena,
+                                             struct atl_error *err)
+{
+    const bool is_windows = compute_is_windows(set);
+    if (present->cipassword == NULL || is_windows == compute_is_windows(present) ||
+        (set->cipassword != NULL && strcmp(set->cipassword, ATL_SECRET_MASK) != 0))
+        return ATL_OK;
+    if (is_windows && compute_is_password_hash(present->cipassword))
+        return atl_fail(err, ATL_E_INVALID, "ostype",
+                        "cipassword is stored as a hash, which Windows cannot use; send the password again "
+                        "with this change, or delete it");
+    if (!is_windows && !compute_is_password_hash(present->cipassword))
+        set->cipassword = atl_arena_strdup(arena, present->cipassword);
+    return ATL_OK;
 }

@@ -77,6 +77,8 @@ struct compute_defaults {
 };
 enum { COMPUTE_DEFAULTS_RANDOM = 32 * 3 + 32 };
 
+/* Gives each interface of `set` without a MAC address its present one, unless `set` gives that to another. */
+void compute_keep_macs(Atoll__Qemu__V1__Config *set, const struct compute_file *file);
 /* Assigns MAC addresses to interfaces that have none. */
 void compute_fill_macs(Atoll__Qemu__V1__Config *config, const uint8_t *random, const char *mac_prefix,
                        struct atl_arena *arena);

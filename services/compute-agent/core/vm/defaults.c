@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/config.h"
@@ -27,6 +28,33 @@ static const char *generate_mac(const char *prefix, const uint8_t random[3], str
     bytes[0] &= 0xfeU; /* clear the multicast bit */
     return atl_arena_format(arena, "%02X:%02X:%02X:%02X:%02X:%02X", bytes[0], bytes[1], bytes[2], bytes[3],
                             bytes[4], bytes[5]);
+}
+
+static const char *find_mac(const Atoll__Qemu__V1__Config *config, uint32_t index)
+{
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->index == index && config->net[i]->value != NULL)
+            return config->net[i]->value->macaddr;
+    return NULL;
+}
+
+static bool has_mac(const Atoll__Qemu__V1__Config *config, const char *mac)
+{
+    for (size_t i = 0; i < config->n_net; i++)
+        if (config->net[i]->value != NULL && strcasecmp(config->net[i]->value->macaddr ?: "", mac) == 0)
+            return true;
+    return false;
+}
+
+void compute_keep_macs(Atoll__Qemu__V1__Config *set, const struct compute_file *file)
+{
+    const Atoll__Qemu__V1__Config *next = compute_config_next(file, file->arena);
+    for (size_t i = 0; i < set->n_net; i++) {
+        Atoll__Qemu__V1__Net *net = set->net[i]->value;
+        const char *mac = find_mac(next, set->net[i]->index);
+        if (net != NULL && net->macaddr == NULL && mac != NULL && !has_mac(set, mac))
+            net->macaddr = atl_arena_strdup(file->arena, mac);
+    }
 }
 
 void compute_fill_macs(Atoll__Qemu__V1__Config *config, const uint8_t *random, const char *mac_prefix,

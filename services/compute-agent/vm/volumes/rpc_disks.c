@@ -68,8 +68,8 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
     inherited.hookscript = config->hookscript != NULL ? source->hookscript : NULL;
     inherited.cicustom = source->cicustom;
     inherited.startup = source->startup;
-    return compute_vm_check_config_permission(start->qemu, start->request, in->newid, &inherited, config,
-                                              &start->error) == ATL_OK &&
+    return compute_vm_check_config_permission(start->qemu, start->request, in->newid, in->pool, &inherited,
+                                              config, &start->error) == ATL_OK &&
            compute_check_pool_permission(start->qemu->compute, start->request, in->pool, &start->error) ==
                ATL_OK;
 }
@@ -142,6 +142,8 @@ static void reserve_clone(void *user)
                                                          .kind = &compute_vm_kind,
                                                          .vmid = in->newid,
                                                          .original = in->vmid,
+                                                         .original_is_template =
+                                                             start->file.main->config->template_,
                                                          .pool = in->pool,
                                                          .spec = &start->spec->base,
                                                          .reserved = &start->spec->reserved,
