@@ -301,6 +301,17 @@ static void an_export_keeps_volumes_in_backups_and_interfaces_filtered(void **st
                    rows[i][1]);
     assert_int_equal(warnings.count, 1);
     assert_has(warnings.items[0], "firewall/101.fw");
+
+    const char *rules =
+        ((const struct importer_source_file *)atl_map_get(&files->files, "firewall/101.fw"))->bytes;
+    const char *exported = atl_arena_format(&rig.arena, VM "==> firewall/100.fw\n%s", rules);
+    IMPORT_RIG_AT_EXIT struct import_rig other;
+    IMPORT_RIG_AT_EXIT struct import_rig off;
+    import_rig_init(&other, "==> .state/format\n6\n");
+    (void)plan(&other, exported);
+    assert_string_equal(text_of(&other, "firewall/100.fw"), "[OPTIONS]\nenable: 1\n");
+    import_rig_init(&off, "==> .state/format\n6\n==> firewall/cluster.fw\n[OPTIONS]\nenable: 0\n");
+    assert_has(plan(&off, exported), "error firewall/100.fw:0: these rules filter on the source");
 }
 
 static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
@@ -404,7 +415,7 @@ static void the_plan_warns_about_the_id_of_a_deleted_guest(void **state)
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     (void)state;
     import_rig_init(&rig, "==> retired/100\ntime: 5\nstorages: vault\n");
-    assert_has(plan(&rig, VM), "backups or volumes on vault; the users of VM 100 can read those volumes");
+    assert_has(plan(&rig, VM), "backups or volumes on vault; whoever gets rights on VM 100 later");
     assert_has(text_of(&rig, "retired/100"), "time: 5");
 }
 
@@ -424,22 +435,52 @@ static void an_import_after_a_cancellation_applies_the_pending_sdn(void **state)
     assert_null(strstr(text_of(&applied, CONFIG_HOLDS_PATH), "sdn"));
 }
 
-static void the_plan_warns_if_permissions_reach_the_other_side(void **state)
+static void permissions_reach_the_other_side_only_on_request(void **state)
 {
-    static const char files[] = VM "==> user.cfg\nuser:b@pve:1:0::::::\npool:p::100::\npool:q::::\n"
-                                   "acl:1:/pool/p:b@pve:PVEAdmin:\nacl:1:/vms:b@pve:PVEAuditor:\n";
-    IMPORT_RIG_AT_EXIT struct import_rig rig;
-    IMPORT_RIG_AT_EXIT struct import_rig empty;
+    static const char files[] =
+        VM "==> user.cfg\nuser:b@pve:1:0::::::\npool:p::::\npool:q::100::\npool:r::::\n"
+           "group:g:b@pve::\ngroup:h:::\ngroup:i:b@pve::\n"
+           "acl:1:/pool/p:b@pve,@h:PVEAdmin:\nacl:1:/vms:b@pve:PVEAuditor:\n";
+    static const char here[] =
+        "==> nodes/n1/lxc/7000.conf\n==> user.cfg\nuser:a@pve:1:0::::::\npool:p::7000::\n"
+        "pool:q::::\npool:r::::\ngroup:g:::\ngroup:h:a@pve::\ngroup:i:a@pve::\n"
+        "acl:1:/pool/q:a@pve,@g:PVEAdmin:\nacl:1:/pool/r:a@pve:PVEAdmin:\n";
+    static const char *const findings[] = {
+        "pool 'p' exists here with other members", "pool 'q' has other permissions here",
+        "group 'g' has other permissions here", "group 'h' has other members here"};
     (void)state;
-    import_rig_init(&rig, "==> nodes/n1/lxc/7000.conf\n==> user.cfg\nuser:a@pve:1:0::::::\npool:p::7000::\n"
-                          "pool:q::::\nacl:1:/pool/q:a@pve:PVEAdmin:\n");
-    const char *report = plan(&rig, files);
-    assert_has(report, "warning user.cfg:2: pool 'p' exists here with other members");
-    assert_has(report, "warning user.cfg:3: pool 'q' has permissions here");
-    assert_has(report, "warning user.cfg:5: PVEAuditor for 'b@pve' on /vms also applies");
+    for (int shares = 0; shares < 2; shares++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        import_rig_init(&rig, here);
+        pb_import_import_request_set_share(&rig.request, shares);
+        const char *report = plan(&rig, files);
+        for (size_t i = 0; i < ATL_COUNT(findings); i++)
+            assert_has(report, atl_arena_format(&rig.arena, "%s user.cfg:0: %s", shares ? "warning" : "error",
+                                                findings[i]));
+        assert_null(strstr(report, "pool 'r' has"));
+        assert_null(strstr(report, "group 'i' has"));
+        assert_has(report, "PVEAuditor for 'b@pve' on /vms also applies");
+    }
+    IMPORT_RIG_AT_EXIT struct import_rig empty;
     import_rig_init(&empty, "");
     (void)plan(&empty, files);
     assert_null(strstr(plan(&empty, files), "also appl"));
+}
+
+static void a_move_may_join_the_pool_that_has_the_permissions_of_its_source(void **state)
+{
+    (void)state;
+    for (int is_same = 0; is_same < 2; is_same++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        import_rig_init(&rig,
+                        "==> user.cfg\nuser:a@pve:1:0::::::\npool:p::::\nacl:1:/pool/p:a@pve:PVEAdmin:\n");
+        pb_import_import_request_set_token(&rig.request, "a@pve!b=c");
+        struct importer_source *source = import_rig_source(&rig, VM "==> user.cfg\npool:p::100::\n");
+        atl_list_add(&source->pool_rules, is_same ? "/pool/p a@pve PVEAdmin" : "/pool/p b@pve PVEAdmin",
+                     &rig.arena);
+        assert_int_equal(strstr(import_rig_plan(&rig, source), "has other permissions here") == NULL,
+                         is_same);
+    }
 }
 
 static void permissions_follow_the_bridge_map(void **state)
@@ -504,9 +545,32 @@ static void a_byte_order_mark_changes_nothing(void **state)
                             (const char *)plain.tree.files[i]->bytes);
 }
 
+static void no_user_gets_the_volumes_of_a_deleted_guest(void **state)
+{
+    static const struct {
+        const char *record, *users;
+        bool is_refused;
+    } cases[] = {{"owners: a@pve\n", "pool:p::100::\n", true},
+                 {"guest: type=qemu&time=5\n", "acl:1:/vms/100:b@pve:PVEVMUser:\n", true},
+                 {"owners: a@pve\n", "", false},
+                 {"", "pool:p::100::\n", false}};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_FREE_AT_EXIT char *here = atl_format("==> retired/100\nstorages: vault\n%s", cases[i].record);
+        ATL_FREE_AT_EXIT char *files =
+            atl_format(VM "==> user.cfg\nuser:b@pve:1:0::::::\n%s", cases[i].users);
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        import_rig_init(&rig, here);
+        assert_int_equal(
+            strstr(plan(&rig, files), "error user.cfg:0: id '100' belonged to a deleted guest") != NULL,
+            cases[i].is_refused);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_user_gets_the_volumes_of_a_deleted_guest),
         cmocka_unit_test(old_spellings_are_converted),
         cmocka_unit_test(an_imported_guest_of_a_pool_keeps_its_vlans),
         cmocka_unit_test(imported_zones_stay_routed_to_each_other),
@@ -526,7 +590,8 @@ int main(void)
         cmocka_unit_test(a_guest_gets_no_claim_of_a_removed_file),
         cmocka_unit_test(the_plan_warns_about_the_id_of_a_deleted_guest),
         cmocka_unit_test(an_import_after_a_cancellation_applies_the_pending_sdn),
-        cmocka_unit_test(the_plan_warns_if_permissions_reach_the_other_side),
+        cmocka_unit_test(permissions_reach_the_other_side_only_on_request),
+        cmocka_unit_test(a_move_may_join_the_pool_that_has_the_permissions_of_its_source),
         cmocka_unit_test(permissions_follow_the_bridge_map),
         cmocka_unit_test(a_huge_file_is_refused_before_it_is_parsed),
         cmocka_unit_test(a_byte_order_mark_changes_nothing),

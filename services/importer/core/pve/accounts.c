@@ -267,9 +267,6 @@ static void merge_group(struct merger *merger, const struct atl_group *group)
         ours->comment = group->comment;
     note(merger, is_new || ours->members.count > count ? IMPORTER_ADD : IMPORTER_KEEP, "group", group->id,
          "");
-    if (!is_new && ours->members.count > count)
-        note(merger, IMPORTER_WARNING, "group", group->id,
-             " exists here; the members of both sides get the permissions of both");
 }
 
 static void merge_role(struct merger *merger, struct atl_role *role)
@@ -295,72 +292,9 @@ static void merge_role(struct merger *merger, struct atl_role *role)
              ": VM.Monitor becomes VM.GuestAgent.Unrestricted; the QEMU monitor needs Sys.Audit");
 }
 
-static bool is_in_pool(const char *id, const char *top)
-{
-    const char *rest = atl_text_after(id, top);
-    return rest != NULL && (rest[0] == '\0' || rest[0] == '/');
-}
-
-/* True if the pool of this cluster has a member that the source's pool of that name lacks. */
-static bool has_own_members(const struct merger *merger, const struct atl_pool *ours)
-{
-    const struct atl_pool *theirs = atl_acl_pool(merger->theirs, ours->id);
-    struct atl_list storages = {0};
-    for (size_t i = 0; i < ours->guests.count; i++)
-        if (theirs == NULL || !atl_list_has(&theirs->guests, ours->guests.items[i]) ||
-            !importer_has_guest(merger->import, ours->guests.items[i]))
-            return true;
-
-    for (size_t i = 0; theirs != NULL && i < theirs->storages.count; i++)
-        atl_list_add(&storages, importer_storage_id(merger->import, theirs->storages.items[i]),
-                     merger->import->arena);
-
-    for (size_t i = 0; i < ours->storages.count; i++)
-        if (!atl_list_has(&storages, ours->storages.items[i]))
-            return true;
-    return false;
-}
-
-static int compare_rules(const void *one, const void *other)
-{
-    return atl_rule_compare(one, other);
-}
-
-static bool has_rule(const struct atl_acl *acl, const struct atl_rule *rule)
-{
-    return acl->rule_count > 0 &&
-           bsearch(rule, acl->rules, acl->rule_count, sizeof *rule, compare_rules) != NULL;
-}
-
-/*
- * Warns if a pool of this name exists here. The two become one, so the permissions of each side reach the
- * members of the other.
- */
-static void warn_about_pool(struct merger *merger, const char *id)
-{
-    const struct atl_acl *ours = merger->ours;
-    const char *path = atl_arena_format(merger->import->arena, "/pool/%s", id);
-    bool has_members = false;
-    bool has_rules = false;
-    if (atl_acl_pool(ours, id) == NULL)
-        return;
-
-    for (size_t i = 0; i < ours->pool_count && !has_members && !merger->import->is_remote; i++)
-        has_members = is_in_pool(ours->pools[i].id, id) && has_own_members(merger, &ours->pools[i]);
-    for (size_t i = 0; i < ours->rule_count && !has_rules; i++)
-        has_rules = strcmp(ours->rules[i].path, path) == 0 && !has_rule(merger->theirs, &ours->rules[i]);
-    if (has_members)
-        note(merger, IMPORTER_WARNING, "pool", id,
-             " exists here with other members; the source's permissions on the pool also apply to them");
-    if (has_rules)
-        note(merger, IMPORTER_WARNING, "pool", id,
-             " has permissions here; they also apply to the imported members");
-}
-
 static void merge_pool(struct merger *merger, const struct atl_pool *pool)
 {
     struct importer_import *import = merger->import;
-    warn_about_pool(merger, pool->id);
     const bool is_new = atl_acl_pool(merger->ours, pool->id) == NULL;
     struct atl_pool *ours = atl_acl_add_pool(merger->ours, pool->id);
     const size_t count = ours->guests.count + ours->storages.count;
@@ -450,7 +384,7 @@ static void merge_rule(struct merger *merger, const struct atl_rule *old)
         return;
     }
 
-    const bool exists = has_rule(merger->ours, &rule);
+    const bool exists = importer_has_rule(merger->ours, &rule);
     if (!exists)
         atl_acl_add_rule(merger->ours, &rule);
     merger->is_changed = merger->is_changed || !exists;
@@ -470,6 +404,7 @@ static void merge_entries(struct merger *merger)
             atl_map_put(&merger->pool_of, merger->ours->pools[i].guests.items[k], merger,
                         merger->import->arena);
 
+    importer_check_sharing(merger->import, merger->ours, theirs);
     for (size_t i = 0; i < theirs->user_count; i++)
         merge_user(merger, &theirs->users[i]);
     for (size_t i = 0; i < theirs->token_count; i++)

@@ -67,8 +67,8 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct importer_source *files = op->files;
     if (atl_text_ends(file->path, ".fw") && memchr(file->bytes, '\0', file->size) == NULL) {
-        if (filters_alone(tree, file->path, &arena) &&
-            !atl_fw_is_on(read_rules(tree, ATL_FW_CLUSTER_PATH, &arena), "enable"))
+        const bool is_alone = filters_alone(tree, file->path, &arena);
+        if (is_alone && !atl_fw_is_on(read_rules(tree, ATL_FW_CLUSTER_PATH, &arena), "enable"))
             atl_list_append(op->warnings,
                             atl_arena_format(files->arena,
                                              "Proxmox VE applies the rules in %s only after you have turned "
@@ -77,6 +77,8 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
                             files->arena);
         const char *rules =
             atl_pve_firewall(atl_arena_strndup(&arena, (const char *)file->bytes, file->size), &arena);
+        if (is_alone)
+            rules = atl_arena_format(&arena, IMPORTER_FILTERS_ALONE "%s", rules);
         return importer_source_add(files, atl_mount_path_from_stored(file->path, &arena), rules,
                                    strlen(rules), err);
     }

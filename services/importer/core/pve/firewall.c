@@ -131,6 +131,11 @@ struct cluster_switches {
     bool is_on_at_source;
 };
 
+static bool filtered_alone(const struct importer_source_file *file)
+{
+    return file->bytes != NULL && atl_text_begins(file->bytes, IMPORTER_FILTERS_ALONE);
+}
+
 /* Returns the file of a guest or vnet, changed so that it filters no more than at the source. */
 static struct importer_source_file keep_switches(struct importer_import *import,
                                                  const struct importer_source_file *file,
@@ -140,11 +145,17 @@ static struct importer_source_file keep_switches(struct importer_import *import,
     const char *ours = config_tree_text(import->in.tree, file->path);
     if (file->bytes == NULL || strcmp(ours, file->bytes) == 0)
         return kept;
-    if (strcmp(atl_pve_firewall(ours, import->arena), file->bytes) == 0) { /* an export of this cluster */
+    if (filtered_alone(file)) {
+        kept.bytes += strlen(IMPORTER_FILTERS_ALONE);
+        kept.size -= strlen(IMPORTER_FILTERS_ALONE);
+    }
+    if (strcmp(atl_pve_firewall(ours, import->arena), kept.bytes) == 0) { /* an export of this cluster */
         kept.bytes = atl_arena_strdup(import->arena, ours);
         kept.size = strlen(ours);
         return kept;
     }
+    if (filtered_alone(file))
+        return kept;
     const struct atl_fw_arrival arrival = {
         .own = atl_fw_file_read(file->path, file->bytes, file->size, import->arena),
         .has_cluster_switch = is_on_at_source,
@@ -160,6 +171,17 @@ static struct importer_source_file keep_switches(struct importer_import *import,
     kept.bytes = text;
     kept.size = strlen(text);
     return kept;
+}
+
+/* Refuses the rules from an export of Atoll if `enable: 0` of this cluster would keep them from acting. */
+static void check_switch_here(struct importer_import *import, const struct importer_source_file *file,
+                              const struct cluster_switches *switches)
+{
+    if (filtered_alone(file) && atl_fw_has_switch(switches->here) && !atl_fw_is_on(switches->here, "enable"))
+        importer_note(
+            import, IMPORTER_ERROR, 0,
+            "these rules filter on the source, but the firewall of this cluster has enable=0; delete "
+            "that option, or skip the part firewall");
 }
 
 static void copy_guest_file(struct importer_import *import, const struct importer_source_file *file,
@@ -180,6 +202,7 @@ static void copy_guest_file(struct importer_import *import, const struct importe
     }
 
     check_later(import, file);
+    check_switch_here(import, file, switches);
     const struct importer_source_file kept = keep_switches(import, file, guest, switches->is_on_at_source);
     const struct atl_fw_file *rules =
         atl_fw_file_read(kept.path, kept.bytes ?: "", kept.bytes != NULL ? kept.size : 0, import->arena);
@@ -230,6 +253,7 @@ void importer_firewall(struct importer_import *import)
         copy_guest_file(import, file, &switches);
     for (size_t at = 0; (file = importer_take_next(import, "sdn/firewall/*.fw", &at)) != NULL;) {
         check_later(import, file);
+        check_switch_here(import, file, &switches);
         const struct importer_source_file kept = keep_switches(import, file, NULL, switches.is_on_at_source);
         importer_copy(import, &kept, file->path);
     }

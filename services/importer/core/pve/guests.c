@@ -93,12 +93,12 @@ static void warn_about_retired_id(struct importer_import *import, const struct i
         return;
 
     const struct atl_retired retired = atl_retired_read((const char *)file->bytes, import->arena);
-    importer_note(import, IMPORTER_WARNING, 0,
-                  "a deleted guest with this id may have left backups or volumes on %s; the users of %s "
-                  "can read those volumes",
-                  retired.storages.count > 0 ? atl_list_to_text(&retired.storages, import->arena)
-                                             : "a storage",
-                  guest->label);
+    importer_note(
+        import, IMPORTER_WARNING, 0,
+        "a deleted guest with this id may have left backups or volumes on %s; whoever gets rights on %s "
+        "later can read those volumes",
+        retired.storages.count > 0 ? atl_list_to_text(&retired.storages, import->arena) : "a storage",
+        guest->label);
 }
 
 static void add_guest(struct importer_import *import, struct importer_guest *guest, bool is_wanted)

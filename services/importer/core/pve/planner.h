@@ -16,6 +16,9 @@ enum importer_level {
     IMPORTER_LEVELS
 };
 
+/* This line tells an Atoll that reads an export that the rules filter without the switch of the cluster. */
+#define IMPORTER_FILTERS_ALONE "# Atoll applies these rules without the switch of the cluster.\n"
+
 enum importer_guest_fate {
     IMPORTER_GUEST_NEW,   /* this plan imports, updates or moves it */
     IMPORTER_GUEST_HERE,  /* an earlier import has brought it */
@@ -216,5 +219,15 @@ bool importer_has_volume(struct importer_import *import, const struct importer_g
 /* The same, also on a storage of the import if is_stored is set. */
 bool importer_finds_volume(struct importer_import *import, const struct importer_guest *guest,
                            const struct importer_volume *volume, bool is_stored);
+
+/* --- sharing.c --- */
+
+bool importer_has_rule(const struct atl_acl *acl, const struct atl_rule *rule);
+/*
+ * Reports each pool, group and id through which the users of one cluster would get rights on what belongs to
+ * the other. Each is an error unless the request has `share`. Call it before `ours` takes anything.
+ */
+void importer_check_sharing(struct importer_import *import, const struct atl_acl *ours,
+                            const struct atl_acl *theirs);
 
 #endif

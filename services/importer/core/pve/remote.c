@@ -187,9 +187,24 @@ static void read_guests(struct importer_remote *remote, const Atoll__Import__V1_
     importer_remote_add(remote, "user.cfg", &pools);
 }
 
+static void read_pool_rules(struct importer_remote *remote)
+{
+    struct atl_arena *arena = remote->source->arena;
+    ATL_JSON_AT_EXIT json_object *rows = importer_remote_get(remote, "/access/acl");
+    for (size_t i = 0; i < atl_json_length(rows); i++) {
+        json_object *row = atl_json_at(rows, i);
+        if (atl_text_begins(atl_json_text(row, "path"), "/pool/"))
+            atl_list_add(&remote->source->pool_rules,
+                         atl_arena_format(arena, "%s %s %s", atl_json_text(row, "path"),
+                                          atl_json_text(row, "ugid"), atl_json_text(row, "roleid")),
+                         arena);
+    }
+}
+
 void importer_remote_read(struct importer_remote *remote, const Atoll__Import__V1__ImportRequest *request)
 {
     read_guests(remote, request);
+    read_pool_rules(remote);
     ATL_JSON_AT_EXIT json_object *rows = importer_remote_get(remote, "/storage");
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     for (size_t i = 0; i < atl_json_length(rows); i++) {

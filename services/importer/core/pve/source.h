@@ -3,6 +3,7 @@
 #define IMPORTER_CORE_PVE_SOURCE_H
 
 #include "core/import/files.h"
+#include "pure/acl.h"
 #include "pure/error.h"
 #include "pure/map.h"
 
@@ -18,7 +19,8 @@ struct importer_source_file {
 /* Initialize it with {.arena = arena}. */
 struct importer_source {
     struct atl_arena *arena;
-    struct atl_map files; /* by path */
+    struct atl_map files;       /* by path */
+    struct atl_list pool_rules; /* of a running cluster: "PATH SUBJECT ROLE"; an import only compares them */
     size_t bytes;
     size_t outside_count; /* files of the archive that are not in the copy of /etc/pve */
     bool may_be_stale;    /* it is a database without its log */

@@ -23,6 +23,7 @@ type Props = { onClose: () => void };
 function FileForm({ onClose }: Props) {
     const [file, setFile] = useState<File>();
     const [checksStarts, setChecksStarts] = useState(true);
+    const [shares, setShares] = useState(false);
     const [busy, setBusy] = useState(false);
     const [error, setError] = useState<unknown>();
     const submit = async (event: Event) => {
@@ -33,6 +34,7 @@ function FileForm({ onClose }: Props) {
         try {
             const source = await uploadSource(file);
             const options: Values = checksStarts ? {} : { 'check-starts': '0' };
+            if (shares) options.share = '1';
             if (source) await makePlan({ name: file.name, params: { source, ...options } });
         } catch (failure) {
             setError(failure);
@@ -62,6 +64,15 @@ function FileForm({ onClose }: Props) {
                     onChange={(event) => setChecksStarts(event.currentTarget.checked)}
                 />
                 {t('checkStarts')}
+            </label>
+            <label class="check">
+                <input
+                    type="checkbox"
+                    name="share"
+                    checked={shares}
+                    onChange={(event) => setShares(event.currentTarget.checked)}
+                />
+                {t('share')}
             </label>
             {error !== undefined && <Failure error={error} />}
             <div class="buttons">
@@ -108,6 +119,7 @@ function ClusterForm({ onClose }: Props) {
                 'lock-timeout',
                 'allow-unlocked',
                 'check-starts',
+                'share',
             ]}
             choices={{
                 storage: [...new Set(['images', 'rootdir'].flatMap((type) => storageNames(undefined, type)))],
