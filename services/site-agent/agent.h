@@ -19,6 +19,7 @@ struct site_agent {
     char digest[ATL_DIGEST_SIZE]; /* of sites.cfg */
     struct atl_arena binding_arena;
     struct atl_map bindings; /* the files of ATL_SITE_GUESTS_FOLDER: identities by "SITE/ID" */
+    atl_ns bound_at;         /* when the last of these files arrived */
 
     struct atl_pool *followers;
     struct atl_pool *calls;

@@ -17,35 +17,43 @@ static void add_binding(const char *path, const struct atl_file *file, void *use
     struct site_agent *agent = user;
     struct atl_arena *arena = &agent->binding_arena;
     atl_map_put(&agent->bindings, atl_arena_strdup(arena, path + strlen(ATL_SITE_GUESTS_FOLDER)),
-                atl_arena_strdup(arena, file->bytes), arena);
+                atl_arena_strdup(arena, file->bytes ?: ""), arena);
 }
 
 void site_bindings_load(struct site_agent *agent)
 {
+    struct atl_arena old_arena = agent->binding_arena;
+    const struct atl_map old = agent->bindings;
+    agent->binding_arena = (struct atl_arena){0};
     agent->bindings = (struct atl_map){0};
-    atl_arena_reset(&agent->binding_arena);
     atl_tree_cache_each(agent->tree_cache, ATL_SITE_GUESTS_FOLDER, add_binding, agent);
+    for (size_t i = 0; i < agent->bindings.count; i++)
+        if (atl_map_get(&old, agent->bindings.items[i].key) == NULL)
+            agent->bound_at = atl_clock_monotonic();
+    atl_arena_done(&old_arena);
 }
 
-/* Returns NULL if the site lists no such guest, or the guest has no identity. */
+/* Returns "" for a guest of Proxmox VE. Returns NULL if the site lists no such guest, or not its identity. */
 static const char *find_present_identity(const struct site_link *link, const char *id)
 {
     const struct site_row *row = atl_map_get(&link->shown[SITE_RESOURCES]->guests, id);
+    if (row != NULL && !atl_text_is(link->site->type, "atoll"))
+        return "";
     return row != NULL && atl_guest_identity_is_valid(row->identity) ? row->identity : NULL;
 }
 
-/* A guest that is only missing keeps its binding, because it may return from the bin. */
 static void end_bindings(const struct site_agent *agent, const struct site_link *link, struct atl_txn *txn)
 {
     const char *folder = atl_arena_format(&txn->arena, "%s/", link->site->site);
     for (size_t i = 0; i < agent->bindings.count && txn->request.n_operation < BINDING_CHANGES_MAX; i++) {
         const struct atl_map_item *binding = &agent->bindings.items[i];
-        const char *present = find_present_identity(link, atl_text_after(binding->key, folder));
-        if (present == NULL || strcmp(present, binding->value) == 0)
+        const char *id = atl_text_after(binding->key, folder);
+        if (id == NULL ||
+            !site_binding_has_ended(link->shown[SITE_RESOURCES], id, binding->value, agent->bound_at))
             continue;
         const char *path = atl_arena_format(&txn->arena, ATL_SITE_GUESTS_FOLDER "%s", binding->key);
         const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, path);
-        if (file == NULL || strcmp(file->bytes, binding->value) != 0)
+        if (file == NULL || strcmp(file->bytes ?: "", binding->value) != 0)
             continue;
         atl_txn_compare(txn, path, file->revision);
         atl_txn_delete(txn, path);
@@ -63,9 +71,13 @@ static void begin_bindings(const struct site_agent *agent, const struct site_lin
             continue;
         const char *path =
             atl_arena_format(&txn->arena, ATL_SITE_GUESTS_FOLDER "%s/%s", link->site->site, id);
-        if (atl_tree_cache_get(agent->tree_cache, path) != NULL)
+        const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, path);
+        if (file != NULL && (file->size > 0 || present[0] == '\0'))
             continue;
-        atl_txn_absent(txn, path);
+        if (file != NULL) /* the site runs Atoll now */
+            atl_txn_compare(txn, path, file->revision);
+        else
+            atl_txn_absent(txn, path);
         atl_txn_put(txn, path, present, strlen(present));
     }
 }

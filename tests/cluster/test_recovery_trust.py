@@ -46,6 +46,10 @@ class Trust(ApiCase):
         far.post("/cluster/firewall/groups", group="web")
         far.post("/cluster/firewall/groups/web", type="in", action="ACCEPT", source="+dc/staff", enable=1)
         far.post(f"/nodes/n2/qemu/{WEB}/firewall/rules", type="group", action="web", enable=1)
+        far.post("/cluster/firewall/groups", group="shop")
+        far.post(f"/nodes/n2/qemu/{DB}/firewall/rules", type="group", action="shop", enable=1)
+        for rules in ("/cluster/firewall/groups/shop", f"/nodes/n2/qemu/{DB}/firewall/rules"):
+            far.post(rules, type="in", action="ACCEPT", source="+pool/shop", enable=1)
 
     def perform(self, verb: str, **params: Any) -> str:
         return finish_task(self.home, self.home.call("POST", f"{PLAN}/{verb}", params, LIMIT_S))
@@ -66,6 +70,11 @@ class Trust(ApiCase):
 
     def rights(self, rest: Rest) -> set[tuple[str, str]]:
         return {(row["path"], row["ugid"]) for row in rest.get("/access/acl") if row["ugid"] in ("ann@pve", "bob@pve")}
+
+    def sources(self, node: int, vmid: int) -> list[str]:
+        """Returns the sources of the first rule of the guest, and of the group shop."""
+        return [self.testbed.rest(node).get(path)[0]["source"]
+                for path in (f"/nodes/n{node}/qemu/{vmid}/firewall/rules", "/cluster/firewall/groups/shop")]
 
     def wait_for_claim(self, state: str) -> None:
         wait_for_api(f"the state {state}", LIMIT_S, lambda: (WEB, state) in [
@@ -89,15 +98,18 @@ class Trust(ApiCase):
     def test_2_the_check_names_each_difference(self) -> None:
         self.far.put("/cluster/firewall/options", enable=1, policy_in="ACCEPT")
         self.far.put(f"/nodes/n2/qemu/{DB}/firewall/options", enable=1, needs_switches=1)
-        log = self.perform("check")
-        for text in (f"guest {DB} loses its firewall", "bob@pve has the role PVEVMAdmin on the pool shop only here"):
-            self.assertIn(text, log)
+        for verb in ("check", "move"):
+            self.assertRaisesRegex(TaskError, "the pool shop has other users here", self.perform, verb)
+        self.home.put(PLAN, **{"pool-map": "shop:shop"})
+        self.assertRaisesRegex(TaskError, f"guest {DB}: it would lose its firewall", self.perform, "check")
+        self.assertIn(("not-recovered", DB), self.preview("recover", force=1))
+        self.far.put("/cluster/firewall/options", enable=0)
+        self.assertIn("bob@pve has the role PVEVMAdmin on the pool shop only here", self.perform("check"))
         self.assertEqual((self.home.get(PLAN)["status"], self.warnings()), ("degraded", {"plan-degraded"}))
-        self.home.put(PLAN, **{"pool-map": "shop:branch"})
-        self.assertNotIn("pool", self.perform("check"))
         self.home.post(f"{PLAN}/accept")
         self.assertEqual((self.home.get(PLAN)["status"], self.warnings()), ("ready", set()))
-        self.far.put("/cluster/firewall/options", enable=0)
+        self.home.put(PLAN, **{"pool-map": "shop:branch"})
+        self.assertNotIn("pool", self.perform("check"))
 
         auditor = Rest(self.home.url, self.testbed.state["cacert"]["1"], add_user(self.home, "eve@pve", (("/", "PVEAuditor"),)))
         self.refused(403, "/sites", finish_task, auditor, self.home.get(f"{PLAN}/report", run=0)["upid"])
@@ -116,6 +128,7 @@ class Trust(ApiCase):
         self.perform("move")
         self.assertEqual({row["pool"] for row in self.guests(home).values()}, {"branch"})
         self.assertEqual(self.rights(home), {("/pool/shop", "bob@pve"), ("/pool/branch", "ann@pve"), ("/vms/1100", "bob@pve")})
+        self.assertEqual(self.sources(1, DB + OFFSET), ["+pool/branch"] * 2)
 
         home.put("/access/acl", path="/vms/1100", roles="PVEVMUser", users="bob@pve", delete=1)
         far.put("/access/acl", path=f"/vms/{WEB}", roles="PVEVMUser", users="ann@pve")
@@ -129,6 +142,7 @@ class Trust(ApiCase):
         self.assertEqual(home.get(PLAN)["place"], "mixed")
         self.perform("return")
         self.assertEqual(self.rights(far), {("/pool/shop", "ann@pve"), (f"/vms/{WEB}", "ann@pve")})
+        self.assertEqual(self.sources(2, DB), ["+pool/shop"] * 2)
         self.assertIn("new", [row["group"] for row in far.get("/cluster/firewall/groups")])
 
     def test_5_a_recovery_brings_the_guests_and_rights_from_before_an_attack(self) -> None:

@@ -229,6 +229,15 @@ class Sites(unittest.TestCase):
         self.far.wait(self.far.post("/nodes/n2/qemu", vmid=110, name="polled", memory=64, scsi0="local:0.01"))
         wait_for("the poll", 30, lambda: self.find(site="pve", search="polled"))
 
+        self.far.wait(self.far.post("/nodes/n2/qemu", vmid=111, name="brief", memory=64))
+        dora = make_user(self.home, "dora", ("/sites/pve/vms/110", "PVEVMUser"), ("/sites/pve/vms/111", "PVEVMUser"))
+        wait_for("the binding", LIMIT_S,
+                 lambda: "pve/111" in self.testbed.atoll(1, "store", "list", "--prefix", ".state/site-guests/").stdout)
+        self.assertEqual(self.find(dora, site="pve", type="qemu"), ["pve:qemu/110", "pve:qemu/111"])
+        self.far.wait(self.far.delete("/nodes/n2/qemu/111", **{"for-good": 1}))
+        wait_for("the end of the rule", LIMIT_S, lambda: [row["path"] for row in self.home.get("/access/acl")
+                                                          if row["ugid"] == "dora@pve"] == ["/sites/pve/vms/110"])
+
         self.far.put("/nodes/n2/qemu/110/config", scsi1="local:0.01,backup=0")
         proposal = self.home.get("/cluster/sites/move", vmid=110, address=self.testbed.address(1), **{"from": "pve"})
         self.assertEqual((proposal["method"], proposal["problems"]), ("tunnel", []), "the target has no backup store")

@@ -6,6 +6,7 @@
 
 #include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/guest_identity.h"
 #include "pure/json_write.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -89,7 +90,7 @@ static atl_privs granted_on_guest(const struct site_viewer *viewer, uint64_t vmi
     char key[2 * ATL_ACL_PATH_MAX];
     (void)snprintf(key, sizeof key, "%s/%s", viewer->site, id);
     const char *bound = viewer->bindings != NULL ? atl_map_get(viewer->bindings, key) : NULL;
-    if (bound == NULL || (row != NULL && strcmp(row->identity, bound) == 0))
+    if (bound == NULL || (row != NULL && (bound[0] == '\0' || strcmp(row->identity, bound) == 0)))
         return granted;
     /* The rules on this id may mean another guest, so they can restrict, but give nothing. */
     return granted & find_granted(viewer, "/vms/", "*", pool);
@@ -314,4 +315,23 @@ void site_viewer_write_permissions(const struct site_viewer *viewer, const char 
         write_path(viewer, guest, out);
     }
     atl_buf_text(out, "}}");
+}
+
+/* A token that has lost its rights gets a list with only the nodes. */
+static bool shows_guests(const struct site_rows *resources)
+{
+    for (size_t i = 0; i < resources->count; i++)
+        if (resources->items[i].vmid != 0 || strcmp(resources->items[i].type, "storage") == 0)
+            return true;
+    return false;
+}
+
+bool site_binding_has_ended(const struct site_rows *resources, const char *id, const char *bound,
+                            atl_ns bound_at)
+{
+    const struct site_row *row = atl_map_get(&resources->guests, id);
+    if (bound[0] == '\0')
+        return row == NULL && resources->asked_at > bound_at && shows_guests(resources);
+    /* A guest of Atoll that is only missing keeps its rules, because it may return from the bin. */
+    return row != NULL && atl_guest_identity_is_valid(row->identity) && strcmp(row->identity, bound) != 0;
 }

@@ -62,4 +62,11 @@ void site_viewer_filter(const struct site_viewer *viewer, const struct site_requ
 /* Writes the answer of GET /access/permissions, in the site's own paths. path NULL: all of them. */
 void site_viewer_write_permissions(const struct site_viewer *viewer, const char *path, struct atl_buf *out);
 
+/*
+ * Returns whether the rules on a guest have outlived it. `bound` is its identity, or empty for a guest of
+ * Proxmox VE, which has none. That guest has ended once a list that was read after `bound_at` lacks it.
+ */
+bool site_binding_has_ended(const struct site_rows *resources, const char *id, const char *bound,
+                            atl_ns bound_at);
+
 #endif

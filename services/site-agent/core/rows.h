@@ -31,6 +31,7 @@ struct site_rows {
     struct site_row *items;
     size_t count;
     struct atl_map guests; /* rows by the guest's id */
+    atl_ns asked_at;       /* when its request began, by the monotonic clock */
     const char *answer;    /* the list as an answer of the API */
 };
 

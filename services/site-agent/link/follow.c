@@ -17,7 +17,8 @@ struct follower {
     bool has_events;
     char position[65];
     atl_ns full_at;
-    int64_t contact; /* the last one, by the wall clock */
+    atl_ns asked_at[SITE_LISTS]; /* when the last successful request for each list began */
+    int64_t contact;             /* the last one, by the wall clock */
     struct site_updates updates;
 };
 
@@ -25,6 +26,7 @@ static void publish_list(struct follower *follower, enum site_list list)
 {
     struct site_link *link = follower->link;
     struct site_rows *rows = site_rows_new(link->site->site, list, follower->lists[list]);
+    rows->asked_at = follower->asked_at[list];
     (void)pthread_mutex_lock(&link->mutex);
     struct site_rows *unseen = link->fresh[list];
     link->fresh[list] = rows;
@@ -89,9 +91,11 @@ static enum atl_code read_lists(struct follower *follower, struct atl_error *err
     for (enum site_list list = 0; list < ATL_COUNT(paths); list++) {
         if (!follower->is_stale[list])
             continue;
+        const atl_ns asked_at = atl_clock_monotonic();
         const enum atl_code code = site_link_get(follower->link, paths[list], &follower->lists[list], err);
         if (code != ATL_OK && (list == SITE_RESOURCES || code == ATL_E_UNAVAILABLE))
             return code;
+        follower->asked_at[list] = asked_at;
         follower->is_stale[list] = false;
         publish_list(follower, list);
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "atoll/access/v1/access.msg.h"
+#include "atoll/firewall/v1/common.msg.h"
 #include "atoll/firewall/v1/objects.msg.h"
 #include "atoll/firewall/v1/rules.msg.h"
 #include "atoll/pool/v1/pool.msg.h"
@@ -108,6 +109,8 @@ static size_t list_objects(struct site_run *run, const struct site_api *to, stru
         const char *name =
             site_pool_map(kind == &site_need_kinds[SITE_POOL] ? run->plan->settings->pool_map : NULL,
                           need->name, is_back, run->call->arena);
+        if (kind == &site_need_kinds[SITE_SECURITY_GROUP])
+            need = site_need_map_pools(run->plan->settings->pool_map, need, is_back, run->call->arena);
         items[count++] = (struct carry){
             run,
             to,
@@ -186,42 +189,66 @@ static bool loses_firewall(const struct site_run *run, const char *vmid, enum si
            (target != SITE_FIREWALL_ON && site_needs_find(&run->needs, SITE_NEED_SWITCH, vmid) != NULL);
 }
 
-/* Refuses a planned move that would end the protection of a guest. A recovery goes on, with a difference. */
+/* Refuses a pool here, or one above it, that the plan has not created and that would give the guest to
+ * others. */
+static enum atl_code check_pool(struct site_run *run, struct site_reader *reader,
+                                struct site_guest_run *guest_run, struct atl_error *err)
+{
+    struct atl_arena *arena = &run->scratch;
+    const char *pool = guest_run->member->pool;
+    if (run->verb == SITE_RETURN || pool == NULL ||
+        site_pool_map_names(run->plan->settings->pool_map, pool, arena))
+        return ATL_OK;
+    for (size_t length = strlen(pool); length > 0; length--) {
+        const char *name = atl_arena_strndup(arena, pool, length);
+        Atoll__Recovery__V1__Need *present = NULL;
+        if ((pool[length] != '\0' && pool[length] != '/') || find_carried(run, "pool", name) != NULL)
+            continue;
+        ATL_TRY(site_reader_object(reader, SITE_POOL, name, &present, err));
+        const struct site_need_states states = {site_needs_find(&run->needs, "pool", name), present, NULL};
+        if (site_grants_merge(states, false, arena).foreign.count > 0)
+            site_guest_run_fail(
+                run, guest_run,
+                atl_arena_format(arena,
+                                 "the pool %s has other users here, who would control the guest; "
+                                 "set pool-map to %s:OTHER, or to %s:%s to allow that",
+                                 name, name, name, name));
+    }
+    return ATL_OK;
+}
+
+/* Fails each guest that would arrive without its firewall, or in the pool of other users. */
 static enum atl_code check_protection(struct site_run *run, struct atl_error *err)
 {
-    const struct site_reader reader = open_target(run);
+    struct site_reader reader = open_target(run);
     enum site_firewall cluster = SITE_FIREWALL_OFF;
     bool is_known = false;
-    for (size_t i = 0; i < run->count && (run->verb == SITE_MOVE || run->verb == SITE_RETURN); i++) {
-        const char *own = site_format_id(&run->scratch, run->guest_runs[i].member->vmid);
-        if (run->guest_runs[i].steps == 0 || !loses_firewall(run, own, SITE_FIREWALL_OFF))
+    for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        if ((guest_run->steps & SITE_STEP(SITE_SWITCH)) == 0)
             continue;
         if (!is_known)
             ATL_TRY(site_reader_switch(reader.api, &cluster, err));
         is_known = true;
-        if (loses_firewall(run, own, cluster))
-            return atl_fail(
-                err, ATL_E_STATE, NULL,
-                "guest %s would lose its firewall, because that of the cluster is off %s; turn it "
-                "on, or turn the guest's firewall off",
-                own, name_target(run));
+        if (loses_firewall(run, site_format_id(&run->scratch, guest_run->member->vmid), cluster))
+            site_guest_run_fail(
+                run, guest_run,
+                atl_arena_format(&run->scratch,
+                                 "it would lose its firewall, because that of the cluster is off "
+                                 "%s; turn it on, or turn the guest's firewall off",
+                                 name_target(run)));
+        ATL_TRY(check_pool(run, &reader, guest_run, err));
     }
     return ATL_OK;
 }
 
 static enum atl_code compare_guests(struct site_run *run, struct site_reader *reader, struct atl_error *err)
 {
-    enum site_firewall cluster = SITE_FIREWALL_OFF;
-    ATL_TRY(site_reader_switch(reader->api, &cluster, err));
     for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
          guest_run++) {
         struct carry carry;
-        const char *own = site_format_id(&run->scratch, guest_run->member->vmid);
         if (guest_run->steps == 0)
             continue;
-        if (loses_firewall(run, own, cluster))
-            site_report_difference(run, "guest %s loses its firewall, because that of the cluster is off %s",
-                                   own, name_target(run));
         ATL_TRY(open_guest(run, reader, guest_run, &carry, err));
         report_foreign(&carry, "guest");
     }
@@ -466,4 +493,34 @@ void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_
     }
     if (attach_to_pool(run, guest_run, &error) != ATL_OK)
         site_report_note(run, "guest %" PRIu32 " is not in its pool: %s", guest_run->target.vmid, error.text);
+}
+
+enum atl_code site_needs_map_rules(struct site_run *run, const struct site_guest *guest,
+                                   struct atl_error *err)
+{
+    const char *map = run->plan->settings->pool_map;
+    const struct atl_client *client = site_guest_client(guest);
+    const bool is_back = run->verb == SITE_RETURN;
+    const bool is_vm = site_guest_is_vm(guest);
+    const Atoll__Firewall__V1__RuleList *rules = NULL;
+    if (map == NULL)
+        return ATL_OK;
+    const Atoll__Firewall__V1__GuestRequest *query =
+        ATL_GUEST_REQUEST(firewall_guest_request, client, site_guest_ref(guest));
+    ATL_TRY(is_vm ? ATL_CALL(client, firewall_v1_Rules_ListVm, query, &rules, err)
+                  : ATL_CALL(client, firewall_v1_Rules_ListCt, query, &rules, err));
+    for (size_t i = 0; i < rules->n_entry; i++) {
+        const Atoll__Firewall__V1__Rule *old = rules->entry[i]->rule;
+        Atoll__Firewall__V1__UpdateGuestRulesRequest *request =
+            ATL_GUEST_REQUEST(firewall_update_guest_rules_request, client, site_guest_ref(guest));
+        Atoll__Firewall__V1__Rule *rule = request->rule = pb_firewall_rule_new(&run->scratch);
+        request->pos = atl_arena_format(&run->scratch, "%" PRIu32, rules->entry[i]->pos);
+        pb_firewall_rule_set_source(rule, site_addresses_map_pools(map, old->source, is_back, &run->scratch));
+        pb_firewall_rule_set_dest(rule, site_addresses_map_pools(map, old->dest, is_back, &run->scratch));
+        if (rule->source != NULL || rule->dest != NULL)
+            ATL_TRY(atl_client_call(
+                client, is_vm ? &atl_rpc_firewall_v1_Rules_UpdateVm : &atl_rpc_firewall_v1_Rules_UpdateCt,
+                &request->base, NULL, err));
+    }
+    return ATL_OK;
 }

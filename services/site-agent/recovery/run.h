@@ -120,11 +120,17 @@ struct site_members site_members_read(const struct atl_map *guests, struct atl_a
 ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, const struct site_api *api,
                                                 const struct atl_map *guests, struct site_needs *ret_needs,
                                                 struct atl_error *err);
-/* Sets run->needs, and reports each difference that the run would leave at its target. */
+/*
+ * Sets run->needs, and reports each difference that the run would leave at its target. Fails the guests that
+ * would lose their firewall there, or join the pool of other users.
+ */
 ATL_MUST_CHECK enum atl_code site_needs_compare(struct site_run *run, struct atl_error *err);
 /* Creates the objects that the target lacks, and updates those of the plan. A failure of one becomes a note.
  */
 ATL_MUST_CHECK enum atl_code site_needs_carry(struct site_run *run, struct atl_error *err);
+/* Renames the pools in the guest's own rules by pool-map. Call it only right after a restore. */
+ATL_MUST_CHECK enum atl_code site_needs_map_rules(struct site_run *run, const struct site_guest *guest,
+                                                  struct atl_error *err);
 /* Gives a guest that has arrived its pool and its permissions. A failure becomes a note. */
 void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_run);
 

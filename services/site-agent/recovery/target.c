@@ -158,8 +158,10 @@ enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *gue
     guest_run->has_copy = true;
     guest_run->copied = guest_run->backup;
     ATL_TRY(record_copy(run, guest_run, err));
-    if (guest_run->turn == 1)
+    if (guest_run->turn == 1) {
+        ATL_TRY(site_needs_map_rules(run, &guest_run->target, err));
         ATL_TRY(site_guest_run_attach_old(guest_run, err));
+    }
     if (guest_run->turn == 1 && (guest_run->steps & SITE_STEP(SITE_COPY_AHEAD)) != 0)
         ATL_TRY(check_copy(guest_run, err));
     return guest_run->task != NULL ? ATL_OK : site_guest_hold(run, &guest_run->target, err);
@@ -222,6 +224,8 @@ enum atl_code site_step_release(struct site_run *run, struct site_guest_run *gue
 {
     if (guest_run->live_task == NULL) /* a live restore locks the guest until its end */
         ATL_TRY(restore_settings(run, guest_run, err));
+    if (guest_run->member->restoring != NULL)
+        ATL_TRY(site_needs_map_rules(run, &guest_run->target, err));
     site_needs_attach(run, guest_run);
     if (!guest_run->member->runs)
         guest_run->steps &= ~(SITE_STEP(SITE_START) | SITE_STEP(SITE_VERIFY));

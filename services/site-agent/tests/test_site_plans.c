@@ -163,6 +163,15 @@ static void only_untouched_objects_of_the_plan_are_updated(ATL_UNUSED void **sta
     }
     assert_string_equal(site_pool_map("a:x,a/b:y", "a/b/c", false, &arena), "y/c");
     assert_string_equal(site_pool_map("a:x", "xy", true, &arena), "xy");
+    assert_null(site_addresses_map_pools("a:x", NULL, false, &arena));
+    assert_true(site_pool_map_names("a:a", "a/b", &arena));
+    assert_false(site_pool_map_names("a:a", "ab", &arena));
+
+    char *forms[] = {(char[]){"group=g&source=%2Bpool/a/b&dest=%2Bpool/ab"}};
+    const Atoll__Recovery__V1__Need group = {.forms = forms, .n_forms = 1};
+    const Atoll__Recovery__V1__Need *mapped = site_need_map_pools("a:x", &group, false, &arena);
+    assert_string_equal(mapped->forms[0], "group=g&source=%2Bpool/x/b&dest=%2Bpool/ab");
+    assert_string_equal(site_need_map_pools("a:x", mapped, true, &arena)->forms[0], forms[0]);
 }
 
 static void a_flood_of_changes_pushes_no_rule_out(ATL_UNUSED void **state)

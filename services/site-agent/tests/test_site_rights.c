@@ -207,11 +207,36 @@ static void a_rule_on_a_guest_does_not_reach_the_next_with_its_id(void **state)
     assert_false(may_audit_guest(own, OLD_IDENTITY, false));
     assert_true(may_audit_guest(all, OLD_IDENTITY, true));
     assert_false(may_audit_guest(closed, OLD_IDENTITY, false));
+    assert_true(may_audit_guest(own, "", true));
+    assert_false(may_audit_guest(own, "", false));
+}
+
+static void a_guest_without_an_identity_ends_when_a_newer_list_lacks_it(void **state)
+{
+#define STORAGE_ROW "[{\"id\":\"storage/n1/local\",\"type\":\"storage\"}]"
+    static const struct {
+        const char *list, *bound;
+        atl_ns asked_at;
+        bool has_ended;
+    } cases[] = {{STORAGE_ROW, "", 6, true},
+                 {STORAGE_ROW, "", 4, false},
+                 {STORAGE_ROW, OLD_IDENTITY, 6, false},
+                 {"[{\"id\":\"node/n1\",\"type\":\"node\"}]", "", 6, false},
+                 {"[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"vmid\":100}]", "", 6, false}};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_JSON_AT_EXIT json_object *list = json_tokener_parse(cases[i].list);
+        struct site_rows *rows = site_rows_new("b", SITE_RESOURCES, list);
+        rows->asked_at = cases[i].asked_at;
+        assert_int_equal(site_binding_has_ended(rows, "100", cases[i].bound, 5), cases[i].has_ended);
+        site_rows_free(&rows);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_guest_without_an_identity_ends_when_a_newer_list_lacks_it),
         cmocka_unit_test(no_privilege_opens_more_methods_than_at_home),
         cmocka_unit_test(rules_reach_a_guest_as_the_manual_says),
         cmocka_unit_test(a_rule_on_a_guest_does_not_reach_the_next_with_its_id),

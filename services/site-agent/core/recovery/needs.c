@@ -1,6 +1,7 @@
 /* Compares the objects that guests need; see needs.h. */
 #include "core/recovery/needs.h"
 
+#include "pure/codec.h"
 #include "pure/text.h"
 
 Atoll__Recovery__V1__Need *site_needs_find(const struct site_needs *needs, const char *kind, const char *name)
@@ -71,6 +72,43 @@ const char *site_pool_map(const char *map, const char *pool, bool is_back, struc
         mapped = atl_arena_format(arena, "%s%s", is_back ? there : here, below);
     }
     return mapped;
+}
+
+bool site_pool_map_names(const char *map, const char *pool, struct atl_arena *arena)
+{
+    return site_pool_map(map, pool, false, arena) != pool; /* a pair yields a new text, even an equal one */
+}
+
+const char *site_addresses_map_pools(const char *map, const char *addresses, bool is_back,
+                                     struct atl_arena *arena)
+{
+    const char *pool = atl_text_after(addresses ?: "", "+pool/"); /* a set stands alone in its field */
+    const char *mapped = site_pool_map(map, pool, is_back, arena);
+    return pool != NULL && strcmp(mapped, pool) != 0 ? atl_arena_format(arena, "+pool/%s", mapped) : NULL;
+}
+
+static char *map_pools_of_rule(const char *map, char *form, bool is_back, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    if (atl_form_params(form, strlen(form), arena, &params, &count, NULL) != ATL_OK)
+        return form; /* sending it fails for the same reason */
+    for (struct atl_param *param = params; param < params + count; param++)
+        if (strcmp(param->name, "source") == 0 || strcmp(param->name, "dest") == 0)
+            param->value = site_addresses_map_pools(map, param->value, is_back, arena) ?: param->value;
+    atl_form_encode(params, count, &text);
+    return atl_arena_strdup(arena, text.data ?: "");
+}
+
+const Atoll__Recovery__V1__Need *site_need_map_pools(const char *map, const Atoll__Recovery__V1__Need *group,
+                                                     bool is_back, struct atl_arena *arena)
+{
+    Atoll__Recovery__V1__Need *copy = atl_arena_copy(arena, group, sizeof *group);
+    copy->forms = atl_arena_array(arena, char *, group->n_forms + 1);
+    for (size_t i = 0; i < group->n_forms; i++)
+        copy->forms[i] = map_pools_of_rule(map, group->forms[i], is_back, arena);
+    return copy;
 }
 
 enum site_need_verdict site_need_judge(struct site_need_states states, bool is_back, struct atl_arena *arena)

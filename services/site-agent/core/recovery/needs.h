@@ -28,6 +28,16 @@ struct atl_list site_need_permissions(const Atoll__Recovery__V1__Need *need, str
 /* Returns the name of a pool at the target. A pair also renames the pools below. map and pool may be NULL. */
 const char *site_pool_map(const char *map, const char *pool, bool is_back, struct atl_arena *arena);
 
+/* True if a pair of the map covers the pool of the other site. */
+bool site_pool_map_names(const char *map, const char *pool, struct atl_arena *arena);
+/* Renames the sets +pool/NAME in the source or the destination of a rule. Returns NULL without a change;
+ * `addresses` may be NULL. */
+const char *site_addresses_map_pools(const char *map, const char *addresses, bool is_back,
+                                     struct atl_arena *arena);
+/* Returns a security group with such names in its rules. */
+const Atoll__Recovery__V1__Need *site_need_map_pools(const char *map, const Atoll__Recovery__V1__Need *group,
+                                                     bool is_back, struct atl_arena *arena);
+
 /* One object. Each may be NULL. */
 struct site_need_states {
     const Atoll__Recovery__V1__Need *wanted;  /* at the source of the run */
