@@ -208,9 +208,12 @@ static int add_change(struct fs_store *store, const struct fs_change *change, st
     atl_buf_text(&content, "");
     if (start != NULL && change->action != FS_PUT)
         atl_buf_add(&content, start->bytes, start->size);
-    if (change->size > 0)
+    const bool is_guest = atl_mount_path_guest_name(change->path) != NULL;
+    if (change->size > 0 && is_guest)
+        fs_append_settings(&content, change->bytes, change->size);
+    else if (change->size > 0)
         atl_buf_add(&content, change->bytes, change->size);
-    if (change->action != FS_COPY && atl_mount_path_guest_name(change->path) != NULL)
+    if (change->action != FS_COPY && is_guest)
         fs_drop_repeated_keys(&content);
     if (content.length > fs_path_bytes_max(change->path))
         return EFBIG;

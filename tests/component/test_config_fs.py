@@ -73,12 +73,21 @@ class Files(unittest.TestCase):
         self.assertEqual(len(set(shell("stat -c %y .members; sleep 1.5; stat -c %y .members").splitlines())), 1)
         shell("printf 'memory: 64\\ncores: 1\\n' >qemu-server/470.conf; echo 'memory: 99' >>qemu-server/470.conf")
         self.assertEqual(without_identity(shell("cat qemu-server/470.conf; rm qemu-server/470.conf")), "cores: 1\nmemory: 99\n")
+        shell("printf 'memory: 64\\n\\n[old]\\nmemory: 32\\n' >qemu-server/470.conf")
+        shell("printf 'memory: 99\\n[new]\\ncores: 2\\n' >>qemu-server/470.conf")
+        self.assertEqual(without_identity(shell("cat qemu-server/470.conf; rm qemu-server/470.conf")),
+                         "memory: 99\n\n[old]\nmemory: 32\n[new]\ncores: 2\n")
 
     def test_only_root_reads_secrets_or_writes(self) -> None:
         shell("echo s | tee priv/s local/priv/s local/s.key")
         web = "setpriv --reuid www-data --regid www-data --clear-groups "
         self.assertIn("admin@pve", shell(web + "cat user.cfg"))
-        for script in ("cat priv/s", "ls priv", "cat local/priv/s", "cat local/s.key", "tee -a user.cfg", "touch new"):
+        self.addCleanup(env.rest.put, "/cluster/options", delete="http_proxy")
+        env.rest.put("/cluster/options", http_proxy="http://127.0.0.1:2")
+        self.assertIn("http_proxy", shell(web + "cat datacenter.cfg"))
+        env.rest.put("/cluster/options", http_proxy="http://ann:secret@127.0.0.1:2")
+        for script in ("cat datacenter.cfg", "cat priv/s", "ls priv", "cat local/priv/s", "cat local/s.key",
+                       "tee -a user.cfg", "touch new"):
             self.assertIn("Permission denied", shell(web + script, fails=True))
         self.assertIn("Permission denied", shell("setpriv --reuid 65534 --regid 65534 --clear-groups cat user.cfg", fails=True))
         with open(f"/proc/{env.pid('config-fs')}/status", encoding="utf-8") as status:

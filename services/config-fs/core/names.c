@@ -36,6 +36,21 @@ static bool may_hold_secret(const char *bytes, size_t size)
     return false;
 }
 
+/* Finds SCHEME://USER:PASSWORD@ anywhere, such as in http_proxy or in the address of a webhook. */
+static bool has_url_with_password(const char *bytes, size_t size)
+{
+    const char *end = bytes + size;
+    for (const char *at = bytes; (at = memmem(at, (size_t)(end - at), "://", 3)) != NULL;) {
+        bool has_colon = false;
+        for (at += 3; at < end && (unsigned char)*at > ' '; at++) {
+            if (*at == '@' && has_colon)
+                return true;
+            has_colon |= *at == ':';
+        }
+    }
+    return false;
+}
+
 bool fs_file_is_secret(const char *path, const char *bytes, size_t size)
 {
     /* The records of the bin and of deleted guests hold settings in forms of their own. */
@@ -44,7 +59,9 @@ bool fs_file_is_secret(const char *path, const char *bytes, size_t size)
         return true;
     const bool is_of_guest = atl_text_after(path, "nodes/") != NULL &&
                              (strstr(path, "/qemu-server/") != NULL || strstr(path, "/lxc/") != NULL);
-    return is_of_guest && bytes != NULL && size > 0 && may_hold_secret(bytes, size);
+    if (bytes == NULL || size == 0)
+        return false;
+    return (is_of_guest && may_hold_secret(bytes, size)) || has_url_with_password(bytes, size);
 }
 
 size_t fs_path_bytes_max(const char *path)

@@ -39,3 +39,30 @@ void fs_drop_repeated_keys(struct atl_buf *text)
             atl_buf_add(text, line, (size_t)(atl_text_next_line(line) - line));
     }
 }
+
+/* Returns the offset of the first header of a section, or the size. */
+static size_t find_header(const char *bytes, size_t size)
+{
+    if (size == 0 || bytes[0] == '[')
+        return 0;
+    const char *end = memmem(bytes, size, "\n[", 2);
+    return end != NULL ? (size_t)(end - bytes) + 1 : size;
+}
+
+void fs_append_settings(struct atl_buf *text, const char *bytes, size_t size)
+{
+    size_t at = find_header(text->data, text->length);
+    const size_t own = find_header(bytes, size);
+    if (at == text->length || own == 0 || text->data[text->length - 1] != '\n' || bytes[own - 1] != '\n') {
+        atl_buf_add(text, bytes, size);
+        return;
+    }
+    while (at > 1 && text->data[at - 2] == '\n') /* the blank lines stay above the header */
+        at--;
+    ATL_BUF_AT_EXIT struct atl_buf sections = {0};
+    atl_buf_add(&sections, text->data + at, text->length - at);
+    text->length = at;
+    atl_buf_add(text, bytes, own);
+    atl_buf_add(text, sections.data, sections.length);
+    atl_buf_add(text, bytes + own, size - own);
+}
