@@ -8,7 +8,10 @@ import unittest
 import support_path  # noqa: F401
 from support.deploy import supervisor
 from support.namespaces import isolate
+from support.node import NodeEnv
 from support.paths import binary
+from support.rest import ApiError, Rest
+from support.wait import wait_for
 
 RIGHT, WRONG, FAILED, REFUSED = 0, 1, 2, 4
 USER = "atl-anna"
@@ -61,6 +64,32 @@ class Pam(unittest.TestCase):
                 self.assertEqual(run(self.helper, "--change", USER, text=text).returncode, FAILED)
         self.assertEqual(run(self.helper, "--change", text="first horse 1").returncode, FAILED)
         self.assertEqual(self.check("first horse 1"), RIGHT)
+
+    def test_a_change_on_the_node_ends_the_sessions(self) -> None:
+        env = NodeEnv()
+        self.addCleanup(env.stop)
+        env.rest.post("/access/users", userid=f"{USER}@pam")
+
+        def log_in(password: str) -> Rest:
+            client = Rest(env.node.url, env.ca)
+            client.login(f"{USER}@pam", password)
+            return client
+
+        def has_ended(client: Rest) -> bool:
+            try:
+                client.get("/version")
+            except ApiError as error:
+                return error.status == 401
+            return False
+        first = log_in("first horse 1")
+        env.run("chpasswd", text_in=f"{USER}:second horse 2\n")
+        second = log_in("second horse 2")
+        wait_for("the end of the first session", 10, lambda: has_ended(first))
+        self.assertFalse(has_ended(second))
+        env.node.stop_and_wait("config-store", lambda _: None)
+        env.run("passwd", "--lock", USER)
+        env.node.control("atoll-config-store", "u")
+        wait_for("the end of the second session", 30, lambda: has_ended(second))
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@
 #include "core/identity/encoding.h"
 #include "identity/helper.h"
 #include "identity/rpc_realms.h"
+#include "identity/shadow.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/random.h"
@@ -27,6 +28,7 @@ struct config_identity {
     struct config_service *config;
     struct config_checker *checker;
     struct config_helpers *helpers;
+    struct config_shadow *shadow;
     struct atl_throttle confirmations; /* wrong passwords of users who are logged in */
     struct config_sync_scheduler *scheduler;
     uint8_t *private_der; /* signs tickets */
@@ -251,6 +253,7 @@ enum atl_code config_identity_open(struct config_service *config, const char *pa
     }
     identity->checker = config_checker_new(config->loop, pam_helper);
     identity->helpers = config_helpers_new(config->loop);
+    identity->shadow = config_shadow_new(config, pam_helper);
     identity->scheduler = config_sync_scheduler_new(config);
     config_store_on_commit(config->store, on_change, NULL, identity);
     *ret_identity = identity;
@@ -265,6 +268,7 @@ void config_identity_free(struct config_identity **pointer)
         return;
     config_checker_free(&identity->checker);
     config_helpers_free(&identity->helpers);
+    config_shadow_free(&identity->shadow);
     config_sync_scheduler_free(&identity->scheduler);
     OPENSSL_clear_free(identity->private_der, identity->private_size);
     OPENSSL_free(identity->public_der);
@@ -280,6 +284,11 @@ struct atl_throttle *config_identity_confirmations(struct config_identity *ident
 struct config_checker *config_identity_checker(struct config_identity *identity)
 {
     return identity->checker;
+}
+
+struct config_shadow *config_identity_shadow(struct config_identity *identity)
+{
+    return identity->shadow;
 }
 
 struct config_helpers *config_identity_helpers(struct config_identity *identity)

@@ -24,6 +24,7 @@ void config_identity_free(struct config_identity **identity);
 
 struct config_checker *config_identity_checker(struct config_identity *identity);
 struct atl_throttle *config_identity_confirmations(struct config_identity *identity);
+struct config_shadow *config_identity_shadow(struct config_identity *identity);
 struct config_helpers *config_identity_helpers(struct config_identity *identity);
 /* Returns a signer for the current time. It is valid until the next round of the loop. */
 struct config_signer config_identity_signer(const struct config_identity *identity, struct atl_arena *arena);

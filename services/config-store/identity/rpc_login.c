@@ -9,6 +9,7 @@
 #include "identity/login.h"
 #include "identity/password.h"
 #include "identity/rpc_users.h"
+#include "identity/shadow.h"
 #include "io/log.h"
 #include "member/member.h"
 #include "pure/json_write.h"
@@ -251,6 +252,18 @@ static const char *find_spelling(const struct atl_acl *acl, const char *id, stru
     return id;
 }
 
+struct deferred_login {
+    struct config_service *config;
+    struct atl_request *request;
+    const Atoll__Access__V1__LoginRequest *params;
+};
+
+static void on_shadow_compared(void *user)
+{
+    const struct deferred_login *login = user;
+    config_handle_login(login->config, login->request, login->params);
+}
+
 void config_handle_login(struct config_service *config, struct atl_request *request,
                          const Atoll__Access__V1__LoginRequest *params)
 {
@@ -263,6 +276,11 @@ void config_handle_login(struct config_service *config, struct atl_request *requ
                                    .path = params->path,
                                    .privs = params->privs,
                                    .challenge = params->tfa_challenge};
+    const struct deferred_login deferred = {config, request, params};
+    if (atl_text_ends(login->user, "@pam") &&
+        config_shadow_defer(config_identity_shadow(config->identity), arena, on_shadow_compared,
+                            atl_arena_copy(arena, &deferred, sizeof deferred)))
+        return;
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
     const struct atl_objects realms = config_current_realms(config, arena);

@@ -3,6 +3,7 @@
  *
  *   atoll-pam-helper USER           stdin: the password
  *   atoll-pam-helper --change USER  stdin: the current password, a NUL, the new password
+ *   atoll-pam-helper --digests      prints NAME:DIGEST for each account of /etc/shadow that has a password
  *
  * A change always needs the current password, so no caller can use this program to take over an account.
  *
@@ -14,9 +15,13 @@
  */
 /* Security of pam-helper. User: root, through setuid. Outside input: names and passwords of logins. */
 #include <security/pam_appl.h>
+#include <shadow.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "pure/fnv.h"
 
 enum { RIGHT = 0, WRONG = 1, FAILED = 2, NO_RIGHTS = 3, REFUSED = 4, INPUT_MAX = 512, USER_MAX = 64 };
 
@@ -101,6 +106,23 @@ static int run_pam(const char *user, struct passwords *passwords)
     return code;
 }
 
+/* A digest tells only whether the entry has changed. It hides the salt, so it cannot test a guessed password.
+ */
+static int print_digests(void)
+{
+    FILE *file = fopen("/etc/shadow", "re");
+    if (file == NULL)
+        return FAILED;
+    for (const struct spwd *entry; (entry = fgetspent(file)) != NULL;) {
+        if (entry->sp_pwdp == NULL || strchr("!*", entry->sp_pwdp[0]) != NULL)
+            continue;
+        (void)printf("%s:%08" PRIx32 "\n", entry->sp_namp,
+                     atl_fnv32(ATL_FNV32_INIT, entry->sp_pwdp, strlen(entry->sp_pwdp)));
+    }
+    const bool is_whole = ferror(file) == 0;
+    return fclose(file) == 0 && is_whole && fflush(stdout) == 0 ? RIGHT : FAILED;
+}
+
 /* LeakSanitizer traces its own process, which a setuid program may not: the exit code would be lost. */
 const char *__asan_default_options(void);
 const char *__asan_default_options(void)
@@ -113,6 +135,8 @@ int main(int argc, char **argv)
     static struct passwords passwords;
     bool change = argc == 3 && strcmp(argv[1], "--change") == 0;
     const char *user = argv[argc - 1];
+    if (argc == 2 && strcmp(user, "--digests") == 0)
+        return geteuid() == 0 ? print_digests() : NO_RIGHTS;
     if ((argc != 2 && !change) || user[0] == '\0' || user[0] == '-' || strlen(user) > USER_MAX)
         return FAILED;
     if (geteuid() != 0)
