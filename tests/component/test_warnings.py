@@ -156,15 +156,18 @@ class Warnings(unittest.TestCase):
         file.write_text("# " + file.read_text())
         self.assertNotIn("foreign.list", self.env.atoll("doctor", check=False).stdout)
 
-    def test_a_realm_without_a_safe_default_gets_a_warning(self) -> None:
+    def test_a_realm_that_has_kept_an_unsafe_default_warns_until_it_is_confirmed(self) -> None:
         path = "/access/domains/corp"
         self.rest.post("/access/domains", realm="corp", type="ldap", server1="127.0.0.1", base_dn="dc=a", user_attr="uid")
         self.addCleanup(self.rest.delete, path)
+        self.rest.put(path, unconfirmed=1)
         for name, value in (("mode", "ldap"), ("verify", "0"), ("disable-vanished", "0")):
             self.rest.put(path, **{name: value})
             self.assertEqual(self.check(), ["realm"])
             self.rest.put(path, delete=name)
             self.assertEqual(self.check(), [])
+        self.rest.put(path, mode="ldap", delete="unconfirmed")
+        self.assertEqual(self.check(), [])
 
     def test_a_suspended_firewall_gets_a_warning(self) -> None:
         self.env.atoll("firewall", "suspend")

@@ -139,6 +139,7 @@ static void a_new_realm_protects_passwords_and_an_old_one_keeps_working(void **s
         assert_string_equal(describe_connection(migrated, ATL_STORED_FORMAT), cases[i].migrated);
         assert_ptr_equal(migrate_text(migrated), migrated);
     }
+    assert_non_null(strstr(migrate_text(cases[0].text), "\tunconfirmed 1\n"));
     const char *others = "pve: pve\n\tdefault 1\n\nopenid: sso\n\tclient-id a\n\nldap: corp\n\tmode ldap\n";
     assert_ptr_equal(migrate_text(others), others);
 }

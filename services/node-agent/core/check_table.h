@@ -86,6 +86,15 @@ static const struct node_check node_exempt_guests = {
               "and the comment from each line that must stay.",
 };
 
+static const struct node_check node_exempt_senders = {
+    .code = "exempt-senders",
+    .kind = "exemption",
+    .text = "An upgrade has let these zones keep taking the packets of their tunnels from any sender: {1}.",
+    .remedy = "Add each VXLAN device outside the cluster to the peers of its zone or controller. Then run "
+              "'atoll store edit "
+              "sdn/exemptions', and remove the zone's line. If a line must stay, remove its comment.",
+};
+
 static const struct node_check node_exempt_switches = {
     .code = "exempt-switches",
     .kind = "exemption",
@@ -290,16 +299,18 @@ static const struct node_check node_realm_keeps_departed = {
     .kind = "realm",
     .text = "In these realms, users who have left the directory keep their tokens: {1}.",
     .remedy = "Make the realm's filter select all users who should log in. Then run 'atoll access realm set "
-              "REALM --delete disable-vanished', and preview a synchronisation.",
+              "REALM --delete disable-vanished', and preview a synchronisation. To keep the setting, run "
+              "'atoll access realm set REALM --delete unconfirmed'.",
 };
 
 static const struct node_check node_realm_unprotected = {
     .code = "realm-unprotected",
     .kind = "realm",
     .text = "These realms send passwords in clear text, or to a server that they do not check: {1}.",
-    .remedy = "Give the server a certificate, and set capath if your own CA has issued it. Then run 'atoll "
-              "access realm set REALM --delete mode,secure,verify --check-connection 1'. For a server with "
-              "ldaps, delete only verify.",
+    .remedy =
+        "Give the server a certificate, and set capath if your own CA has issued it. Then run 'atoll access "
+        "realm set REALM --delete mode,secure,verify --check-connection 1'. For a server with ldaps, delete "
+        "only verify. To keep the setting, run 'atoll access realm set REALM --delete unconfirmed'.",
 };
 
 static const struct node_check node_repository_unsafe = {

@@ -1,4 +1,4 @@
-/* Lists the realms that turn a safe default off. An upgrade or an import may have written those settings. */
+/* Lists the realms in which an upgrade or import has turned a safe default off, until that is confirmed. */
 #include "atoll/access/v1/realms.pb-c.h"
 #include "health/checks.h"
 #include "pure/text.h"
@@ -37,7 +37,7 @@ enum atl_code node_check_realms(struct atl_oneshot *call, struct node_checks *ch
     for (size_t i = 0; i < sections.count; i++) {
         const Atoll__Access__V1__Realm *realm = (const void *)sections.items[i].message;
         const Atoll__Access__V1__ServerSettings *server = find_directory_settings(realm);
-        if (server == NULL)
+        if (server == NULL || !server->unconfirmed)
             continue;
         if (exposes_passwords(server))
             atl_list_add(&unprotected, realm->realm, call->arena);

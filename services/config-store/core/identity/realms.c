@@ -15,7 +15,7 @@
 #define DIRECTORY_SETTINGS                                                                                   \
     "server1 server2 port mode secure verify capath cert certkey sslversion base_dn user_attr bind_dn "      \
     "case-sensitive filter user_classes sync_attributes group_dn group_filter group_classes "                \
-    "group_name_attr nested-groups disable-vanished sync-defaults-options"
+    "group_name_attr nested-groups disable-vanished sync-defaults-options unconfirmed"
 
 static const struct realm_type {
     const char *name;

@@ -61,6 +61,8 @@ const char *config_realm_keep_old_defaults(struct config_entry *entry)
         keep_realm_setting(entry, "verify", "0", &added);
     if (before->disable_vanished != after->disable_vanished && admits_unlisted_users(realm))
         keep_realm_setting(entry, "disable-vanished", "0", &added);
+    if (added.count > 0)
+        config_entry_set(entry, "unconfirmed", "1");
     return added.count > 0 ? atl_list_to_text(&added, arena) : NULL;
 }
 
