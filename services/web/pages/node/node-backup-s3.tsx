@@ -144,7 +144,10 @@ export function BucketForm({ node }: { node: string }) {
                     needed={() => ['backend.client', 'backend.bucket']}
                     choices={{ 'backend.client': rows.map((row) => toText(row.id)) }}
                     suggestions={(values) => ({ 'backend.bucket': bucketsOf(values)?.data ?? [] })}
-                    effective={(values) => ({ ...bucketDefaults(values), 'store-prefix': values.store ?? '' })}
+                    effective={(values) => ({
+                        ...bucketDefaults(values),
+                        'store-prefix': values.store ?? '',
+                    })}
                     controls={{ 'read-only': (input) => <Radios {...input} options={purposes} /> }}
                     notes={(values) => [
                         rows.length === 0 && { text: t('needsEndpoint'), blocks: true, cure },
