@@ -479,7 +479,8 @@ class Volumes(BinCase):
             self.assertEqual([item["cause"] for item in self.rest.post(path, preview=1, **FOR_GOOD)["lost"]], ["for-good"])
             self.task(f"{guest}/snapshot/old/rollback")
             self.assertEqual([row["name"] for row in self.rest.get(self.env.path(guest, "snapshot"))], ["old", "current"])
-        self.assertEqual([(row["vmid"], row["snapshot"]) for row in self.rest.get("/cluster/bin")], [(101, "old"), (100, "old")])
+        self.assertEqual([(row["vmid"], row["snapshot"]) for row in self.rest.get("/cluster/bin")],
+                         [(101, "old"), (100, "old")])
         self.assertEqual((self.volumes("one"), self.read(100)), (volumes, {0}))
 
         self.restore(100, newid=110)

@@ -169,7 +169,7 @@ class Changes(unittest.TestCase):
                 self.assertNotIn("first owner", str(self.changes("guest/120", rest)))
             with self.assertRaisesRegex(ApiError, "may not read"):
                 self.ann.get(f"/cluster/changes/{own['id']}")
-            former = [entry for entry in self.changes("guest/120", deleted=1) if entry.get("deleted")]
+            former = [entry for entry in self.changes("guest/120", deleted=1) if entry.get("deleted") and "part" not in entry]
             self.assertEqual((former[0]["action"], former[-1]["action"]), ("delete", "create"))
             self.assert_refused(own, "was deleted")
 

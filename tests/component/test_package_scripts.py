@@ -102,7 +102,8 @@ class Scripts(unittest.TestCase):
 
     def test_a_rollback_never_gives_a_system_a_newer_configuration(self) -> None:
         functions = SNAPSHOT.read_text().split('\nif [ "$*" = --help ]')[0]
-        (self.folder / "prepare").write_text(f'{functions}\nstore=config-store next=$PWD/next\nprepare_configuration . "${{1:-}}"\n')
+        (self.folder / "prepare").write_text(
+            f'{functions}\nstore=config-store next=$PWD/next\nprepare_configuration . "${{1:-}}"\n')
         restore, known = self.store / "restore.db", self.folder / "usr/share/atoll/stored-format"
         self.shell("bash prepare; mkdir -p config-store/backup usr/share/atoll; cd config-store/backup\n"
                    "for format in 6 7 10; do echo $format >before-format-$format; done; touch before-format-6.new")

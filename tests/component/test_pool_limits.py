@@ -71,7 +71,7 @@ class PoolLimits(unittest.TestCase):
         self.refused("max-disk", "POST", "qemu", vmid=102, pool="vms", archive=self.back_up(101))
         self.run_task("POST", "qemu/101/config", scsi1="local:0.75")
         self.run_task("DELETE", "storage/local/content/" + self.back_up(101).replace("/", "%2F"))
-        self.refused("max-disk", "POST", "qemu", vmid=100, force=1, archive=self.back_up(101))
+        self.refused("max-disk", "POST", "qemu", vmid=100, force=1, archive=self.back_up(101), **{"other-guest": 1})
         self.run_task("PUT", "qemu/100/resize", disk="scsi0", size="1G")
         self.run_task("POST", "qemu/100/snapshot", snapname="large")
         self.run_task("PUT", "qemu/100/config", memory=64)

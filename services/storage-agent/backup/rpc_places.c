@@ -8,6 +8,7 @@
 #include "backup/rights.h"
 #include "backup/server.h"
 #include "bus/handlers.h"
+#include "drivers/pbs.h"
 
 enum { LOG_MAX = 4 << 20 };
 
@@ -184,6 +185,8 @@ static void prune_guest(struct storage_job *job)
                                       .guests = *(const struct storage_present_guests *)job->extra};
     const char *retention =
         prune->retention ?: storage_retention_text(storage_settings(job->storage), NULL, &job->arena);
+    if (job->driver == &storage_driver_pbs) /* a backup to it has just ended */
+        pbs_note_answer(job->storage);
     job->code = storage_backups_list(&backups, retention, &job->err);
     char **refusals = atl_arena_array(&job->arena, char *, backups.count + 1);
     size_t refusal_count = 0;

@@ -13,6 +13,7 @@
 
 enum { DEFAULT_PORT = 8007, CALL_MS = 25000, USAGE_MS = 3000, USAGE_FRESH_S = 5, FAILURE_FRESH_S = 25 };
 enum { HANGS_OF_SILENCE = 2 }; /* a busy server may miss one deadline */
+enum { GLANCE_MS = 300 };      /* the deadline for a server that was silent a moment ago */
 
 static struct atl_pbs_repository repository_of(const struct storage_definition *storage)
 {
@@ -123,12 +124,12 @@ static bool recall_usage(struct known_usage *result)
     return is_fresh;
 }
 
-static void ask_usage(struct atl_pbs_repository *repository, struct known_usage *result)
+static void ask_usage(struct atl_pbs_repository *repository, uint32_t timeout_ms, struct known_usage *result)
 {
     ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
     struct atl_pbs_status status = {0};
     time_t start = now_s();
-    repository->timeout_ms = USAGE_MS;
+    repository->timeout_ms = timeout_ms;
     result->code = atl_pbs_client_new(repository, &client, &result->error);
     if (result->code == ATL_OK)
         result->code = atl_pbs_get_status(client, &status, &result->error);
@@ -137,6 +138,8 @@ static void ask_usage(struct atl_pbs_repository *repository, struct known_usage 
                                            .avail_bytes = status.available_bytes,
                                            .answered_at = atl_clock_monotonic()};
     bool has_hung = result->code != ATL_OK && now_s() - start > 1;
+    if (result->code != ATL_OK && timeout_ms == GLANCE_MS) /* a distant server needs the next full deadline */
+        return;
     (void)pthread_mutex_lock(&known_lock);
     struct known_usage *slot = find_slot(result->settings);
     result->hangs = has_hung ? 1 + (slot->settings == result->settings ? slot->hangs : 0) : 0;
@@ -145,7 +148,7 @@ static void ask_usage(struct atl_pbs_repository *repository, struct known_usage 
     (void)pthread_mutex_unlock(&known_lock);
 }
 
-/* Fails at once for a server that is known to be silent. The next answer to ask_usage() ends that. */
+/* Fails quickly for a server that is known to be silent, unless that server answers at once again. */
 static enum atl_code check_not_silent(const struct storage_definition *storage, struct atl_error *err)
 {
     struct atl_pbs_repository repository = repository_of(storage);
@@ -156,10 +159,25 @@ static enum atl_code check_not_silent(const struct storage_definition *storage, 
     const bool has_hung = slot->settings == result.settings && slot->hangs > 0;
     (void)pthread_mutex_unlock(&known_lock);
     if (has_hung && (!recall_usage(&result) || result.hangs < HANGS_OF_SILENCE))
-        ask_usage(&repository, &result);
+        ask_usage(&repository, USAGE_MS, &result);
+    else if (has_hung)
+        ask_usage(&repository, GLANCE_MS, &result);
     if (result.hangs < HANGS_OF_SILENCE)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: %s", storage->id, result.error.text);
+}
+
+void pbs_note_answer(const struct storage_definition *storage)
+{
+    if (pbs_activate(storage, NULL) != ATL_OK)
+        return;
+    const struct atl_pbs_repository repository = repository_of(storage);
+    const uint64_t settings = hash_of(&repository);
+    (void)pthread_mutex_lock(&known_lock);
+    struct known_usage *slot = find_slot(settings);
+    if (slot->settings == settings && slot->hangs > 0)
+        *slot = (struct known_usage){0};
+    (void)pthread_mutex_unlock(&known_lock);
 }
 
 static enum atl_code pbs_read_usage(const struct storage_definition *storage, struct storage_usage *ret_usage,
@@ -169,7 +187,7 @@ static enum atl_code pbs_read_usage(const struct storage_definition *storage, st
     ATL_TRY(pbs_activate(storage, err));
     struct known_usage result = {.settings = hash_of(&repository)};
     if (!recall_usage(&result))
-        ask_usage(&repository, &result);
+        ask_usage(&repository, USAGE_MS, &result);
     *ret_usage = result.usage;
     if (result.code != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: %s", storage->id,
