@@ -28,12 +28,16 @@ static void try_acquire(void *user);
 
 static void init_lock(struct atl_treelock *lock, const char *name, const char *owner, uint32_t ttl_ms)
 {
+    *lock = (struct atl_treelock){.ttl_ms = ttl_ms};
+    (void)atl_copy(lock->name, sizeof lock->name, name);
+    (void)atl_copy(lock->owner, sizeof lock->owner, owner);
+}
+
+static char *new_unique_owner(const char *owner)
+{
     uint64_t unique = 0;
     atl_random_bytes_or_abort(&unique, sizeof unique);
-    memset(lock, 0, sizeof *lock);
-    lock->ttl_ms = ttl_ms;
-    (void)atl_copy(lock->name, sizeof lock->name, name);
-    (void)snprintf(lock->owner, sizeof lock->owner, "%.80s/%016" PRIx64, owner, unique);
+    return atl_format("%.80s/%016" PRIx64, owner, unique);
 }
 
 static void fail_timeout(const struct atl_treelock *lock, struct atl_error *err)
@@ -119,7 +123,8 @@ static void start_acquire(struct atl_bus *bus, atl_ns wait, struct atl_treelock 
 void atl_treelock_acquire(struct atl_bus *bus, const char *name, uint32_t ttl_ms, atl_ns wait,
                           struct atl_treelock *lock, atl_treelock_fn *fn, void *user)
 {
-    init_lock(lock, name, "service", ttl_ms);
+    ATL_FREE_AT_EXIT char *owner = new_unique_owner("service");
+    init_lock(lock, name, owner, ttl_ms);
     start_acquire(bus, wait, lock, fn, user);
 }
 
@@ -139,6 +144,13 @@ static void on_acquired(struct atl_treelock *lock, const struct atl_error *err, 
 
 enum atl_code atl_treelock_wait(struct atl_bus *bus, const char *name, const char *owner, uint32_t ttl_ms,
                                 atl_ns wait, struct atl_treelock *ret_lock, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *unique = new_unique_owner(owner);
+    return atl_treelock_wait_as(bus, name, unique, ttl_ms, wait, ret_lock, err);
+}
+
+enum atl_code atl_treelock_wait_as(struct atl_bus *bus, const char *name, const char *owner, uint32_t ttl_ms,
+                                   atl_ns wait, struct atl_treelock *ret_lock, struct atl_error *err)
 {
     struct wait_op op = {.done = false};
     init_lock(ret_lock, name, owner, ttl_ms);
@@ -205,4 +217,12 @@ void atl_treelock_release(struct atl_bus *bus, struct atl_treelock *lock)
     Atoll__Store__V1__UnlockRequest request;
     prepare_unlock(lock, &request);
     (void)atl_bus_call(bus, &atl_rpc_store_v1_Store_Unlock, &request.base, NULL, on_unlocked, NULL);
+}
+
+void atl_treelock_release_for(struct atl_bus *bus, const char *name, const char *owner)
+{
+    struct atl_treelock lock;
+    init_lock(&lock, name, owner, 0);
+    lock.held = true;
+    atl_treelock_release(bus, &lock);
 }

@@ -22,6 +22,7 @@
 #include "core/node/host_info.h"
 #include "core/vm/config.h"
 #include "guest/boot.h"
+#include "guest/repairs.h"
 #include "host/module.h"
 #include "io/fs.h"
 #include "io/log.h"
@@ -141,10 +142,22 @@ const char *compute_task_cleanup_type(const struct atl_task_info *info, struct a
     return atl_arena_format(arena, "%s" CLEANUP, work_of(info, arena));
 }
 
+bool compute_task_is_cleanup(const struct atl_task_info *info)
+{
+    return atl_text_ends(info->parts.type, CLEANUP);
+}
+
+bool compute_task_only_waits(const char *type)
+{
+    return ATL_TEXTS_HAVE(parent_tasks, ATL_COUNT(parent_tasks) - 1, type);
+}
+
 static void on_task_changed(const struct atl_task_info *info, void *user)
 {
     struct compute_agent *compute = user;
     compute_push_soon(compute->push);
+    if (info->state == ATL_TASK_STOPPED)
+        compute_repairs_task_ended(compute, info);
     for (size_t i = 0; i < compute->module_count; i++)
         if (compute->modules[i]->task_changed != NULL)
             compute->modules[i]->task_changed(compute->module_states[i], info);
@@ -224,6 +237,7 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
     ATL_TRY(open_tree(compute, err));
     compute->reader = atl_task_reader_new(program->state_dir);
     compute->push = compute_push_open(compute);
+    compute->repairs = compute_repairs_open(compute);
     ATL_TRY(open_modules(compute, err));
     /* Opened last, because it notifies the modules of tasks that ended while the agent was down. */
     const struct atl_tasks_options tasks = {.loop = compute->loop,
@@ -263,6 +277,7 @@ void compute_close(struct compute_agent **compute_pointer)
         if (compute->modules[compute->module_count]->close != NULL)
             compute->modules[compute->module_count]->close(compute->module_states[compute->module_count]);
     }
+    compute_repairs_close(&compute->repairs);
     compute_task_waits_free(compute->waits);
     compute_push_close(&compute->push);
     atl_task_reader_free(compute->reader);

@@ -56,6 +56,7 @@ struct compute_agent {
     struct compute_task_waits *waits;
     struct compute_push *push;
     struct compute_boot *boot;
+    struct compute_repairs *repairs;
 };
 
 /*
@@ -80,13 +81,14 @@ ATL_MUST_CHECK enum atl_code compute_task_begin_internal(struct compute_agent *c
 bool compute_task_is_of(const struct atl_task_info *info, const char *types);
 /* "qmclone-cleanup". It has the worker of "qmclone", and counts as that type for compute_task_is_of(). */
 const char *compute_task_cleanup_type(const struct atl_task_info *info, struct atl_arena *arena);
-/* Returns whether the task has ended with OK or with warnings. */
+bool compute_task_is_cleanup(const struct atl_task_info *info);
 /* Returns the guest that a task is named after, or 0. */
 uint32_t compute_task_guest(const struct atl_task_info *info);
 /* Returns the id of a task that gives a volume to another guest. target_disk NULL: the same name. */
 const char *compute_task_handover_id(uint32_t vmid, const char *disk, uint32_t target_vmid,
                                      const char *target_disk, struct atl_arena *arena);
 bool compute_task_is_newer(const struct atl_task_info *task, const struct atl_task_info *other);
+/* Returns whether the task has ended with OK or with warnings. */
 bool compute_task_succeeded(const struct atl_task_info *info);
 /* Adds the warnings in a task's log to the answer of a request that has waited for the task. */
 void compute_task_pass_warnings(const struct compute_agent *compute, const char *upid,
@@ -94,6 +96,8 @@ void compute_task_pass_warnings(const struct compute_agent *compute, const char 
 
 /* True for the task of a console session, which changes nothing and delays no other task. */
 bool compute_task_is_console(const char *type);
+/* True for a task that only waits for other tasks, such as "hastart". */
+bool compute_task_only_waits(const char *type);
 /* Does this agent run such tasks? The task reader also lists those of the other services. */
 bool compute_task_is_own(const char *type);
 
@@ -217,8 +221,7 @@ struct compute_module {
     const struct atl_task_type *tasks;
     size_t task_count;
     /*
-     * Called when a task of any module starts or ends, or is found ended at the agent's start. Modules clean
-     * up after killed workers here. Optional.
+     * Called when a task of any module starts or ends, or is found ended at the agent's start. Optional.
      */
     void (*task_changed)(void *self, const struct atl_task_info *info);
     /*

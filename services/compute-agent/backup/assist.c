@@ -12,8 +12,8 @@
 #include "backup/failed_logs.h"
 #include "backup/restore_test.h"
 #include "bus/handlers.h"
+#include "guest/repairs.h"
 #include "io/fs.h"
-#include "io/log.h"
 #include "io/random.h"
 #include "pure/archive_name.h"
 #include "pure/array.h"
@@ -23,10 +23,7 @@
 #include "tool/mail.h"
 
 enum { LINES_MAX = 1000 };
-#define MAIL_TIMEOUT   (2 * ATL_MINUTE)
-#define CLEANUP_DELAY  (3 * ATL_SECOND)
-#define CLEANUP_PERIOD (5 * ATL_MINUTE)
-
+#define MAIL_TIMEOUT (2 * ATL_MINUTE)
 static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backup__V1__FollowRequest *follow,
                                struct atl_arena *arena, Atoll__Backup__V1__FollowReply *reply,
                                struct atl_error *err)
@@ -212,62 +209,39 @@ static void handle_test_restore(struct compute_agent *compute, struct atl_reques
     compute_backup_task_reply(compute, request, "backuptest", 0, "root@pam", &in->base);
 }
 
-struct assist {
-    struct compute_agent *compute;
-    struct atl_timer *timer;
-    char cleanup[ATL_UPID_MAX];
-};
-
-static void remove_leftovers(void *user)
+static enum compute_finding find_test_restore(ATL_UNUSED void *self, const struct compute_survey *survey,
+                                              struct compute_repair *ret_repair)
 {
-    struct assist *assist = user;
-    struct compute_agent *compute = assist->compute;
-    Atoll__Task__V1__Nothing spec = pb_task_nothing();
-    uint8_t request_id[ATL_REQUEST_ID_SIZE];
-    struct atl_error error = {0};
-    const struct atl_task_start start = {
-        .type = "backuptestend", .id = "", .user = "root@pam", .spec = &spec.base, .request_id = request_id};
-    if (!atl_task_alive(compute->tasks, assist->cleanup) &&
-        compute_restore_test_has_leftovers(compute->reader, compute->program->state_dir) &&
-        atl_random_bytes(request_id, sizeof request_id) &&
-        atl_task_start(compute->tasks, &start, assist->cleanup, &error) != ATL_OK)
-        atl_log(ATL_WARNING, "task-failed", "cannot clean up after a test restore: %s", error.text);
-}
-
-static void plan_cleanup(struct assist *assist)
-{
-    atl_timer_free(assist->timer);
-    assist->timer =
-        atl_loop_timer(assist->compute->loop, CLEANUP_DELAY, CLEANUP_PERIOD, remove_leftovers, assist);
+    struct compute_agent *compute = survey->compute;
+    if (survey->vmid != 0 ||
+        !compute_restore_test_has_leftovers(compute->reader, compute->program->state_dir))
+        return COMPUTE_FOUND_NOTHING;
+    *ret_repair = (struct compute_repair){
+        .operation = "backuptest",
+        .origin = atl_arena_format(survey->arena, "found at %" PRId64, atl_clock_monotonic()),
+        .type = "backuptestend",
+        .spec = &pb_task_nothing_new(survey->arena)->base};
+    return COMPUTE_FOUND_UNFINISHED;
 }
 
 static void on_task_changed(void *self, const struct atl_task_info *info)
 {
     if (info->state == ATL_TASK_STOPPED && strcmp(info->parts.type, "backuptest") == 0)
-        plan_cleanup(self);
+        compute_repairs_watch(self, 0);
 }
 
 ATL_HANDLERS(backup_v1_JobAssist, struct compute_agent, .Follow_try = handle_follow,
              .SendMail = handle_send_mail, .FinishFolder = handle_finish_folder,
              .TestRestore = handle_test_restore);
 
-static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
+                                 ATL_UNUSED struct atl_error *err)
 {
-    (void)err;
-    struct assist *assist = atl_new0(struct assist);
-    assist->compute = compute;
-    plan_cleanup(assist);
-    *ret_self = assist;
+    *ret_self = compute;
+    compute_repairs_add_finder(compute, COMPUTE_FINDER_TEST_RESTORE, find_test_restore, NULL);
+    compute_repairs_watch(compute, 0);
     ATL_SERVE(compute->bus, backup_v1_JobAssist, compute);
     return ATL_OK;
-}
-
-static void close_module(void *self)
-{
-    struct assist *assist = self;
-    if (assist != NULL)
-        atl_timer_free(assist->timer);
-    free(assist);
 }
 
 static const struct atl_task_type tasks[] = {{"backupmail", send_mail},
@@ -277,7 +251,6 @@ static const struct atl_task_type tasks[] = {{"backupmail", send_mail},
 
 const struct compute_module compute_job_assist_module = {.name = "job-assist",
                                                          .open = open_module,
-                                                         .close = close_module,
                                                          .tasks = tasks,
                                                          .task_count = ATL_COUNT(tasks),
                                                          .task_changed = on_task_changed};

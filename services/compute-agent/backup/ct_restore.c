@@ -352,7 +352,7 @@ static enum atl_code check_target(struct restore_op *op, struct atl_error *err)
     const Atoll__Lxc__V1__State *state = op->present.now->state;
     const bool passes_lock =
         compute_restore_passes_lock(state->lock, state->unfinished_restore, op->create.in_place) &&
-        op->module->swept && !compute_guest_has_active_task(compute, vmid);
+        compute_repairs_have_begun(compute) && !compute_guest_has_active_task(compute, vmid);
     return compute_ct_check_replace(&op->present, vmid, compute_ct_refresh_guest(op->module, vmid) != NULL,
                                     passes_lock, err);
 }

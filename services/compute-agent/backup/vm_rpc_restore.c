@@ -103,7 +103,7 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
     ATL_TRY(loaded);
     const Atoll__Qemu__V1__State *state = file.main->state;
     if (!compute_restore_passes_lock(state->lock, state->unfinished_restore, op->in->in_place) ||
-        !op->qemu->swept || compute_guest_has_active_task(compute, vmid))
+        !compute_repairs_have_begun(compute) || compute_guest_has_active_task(compute, vmid))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, state->lock, err));
     op->passed_lock = state->lock;
     op->is_unfinished = state->unfinished_restore != NULL;

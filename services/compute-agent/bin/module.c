@@ -5,8 +5,7 @@
 #include "atoll/bin/v1/record.msg.h"
 #include "bin/bin.h"
 #include "bus/handlers.h"
-#include "guest/guest.h"
-#include "io/log.h"
+#include "guest/repairs.h"
 #include "pure/array.h"
 #include "pure/text.h"
 
@@ -137,60 +136,67 @@ struct bin_module {
     struct compute_agent *compute;
     struct atl_timer *timer;
     bool may_have_transit;
-    struct atl_revision rested; /* of the tree in the last round */
-    atl_ns pause;               /* after a failed task; it doubles */
-    atl_ns next_try_at;
+    struct atl_revision seen;   /* of the tree in the last round */
+    struct atl_revision rested; /* and in the round before */
 };
 
-static void start_settling(struct compute_agent *compute, const struct atl_bin_entry *entry,
-                           struct atl_arena *arena)
+static bool is_in_transit_here(const struct compute_agent *compute, const Atoll__Bin__V1__Record *record)
 {
-    Atoll__Bin__V1__Work spec = pb_bin_work();
-    struct atl_error error = {0};
-    pb_bin_work_add_entry(&spec, arena, NULL, entry->record->id);
-    spec.revision = atl_revision_new_message(arena, entry->revision);
-    if (compute_task_begin_internal(compute, "binsettle",
-                                    atl_arena_format(arena, "%" PRIu32, entry->record->transit->vmid),
-                                    &spec.base, NULL, &error) != ATL_OK)
-        atl_log(ATL_ERROR, "clean-up-failed", "cannot settle entry %s of the bin: %s", entry->record->id,
-                error.text);
+    const enum atl_bin_state state = atl_bin_state_of(record);
+    return (state == ATL_BIN_MOVING || state == ATL_BIN_RETURNED) &&
+           strcmp(record->transit->node, compute->options.node) == 0;
 }
 
-/* The repair of an interrupted restore may still bring the old file back, with its volumes. */
-static bool is_at_rest(const struct compute_agent *compute, const Atoll__Bin__V1__Record *record)
+/*
+ * A restore writes its record before its task starts, so only a record that has rested for a round is due.
+ * The repair of another operation comes first, because it may bring the old file back, with its volumes.
+ */
+static enum compute_finding find_entry_in_transit(void *self, const struct compute_survey *survey,
+                                                  struct compute_repair *ret_repair)
 {
-    const uint32_t vmid = record->transit->vmid;
-    const struct atl_file *file =
-        record->transit->is_dropped && !atl_bin_is_volume(record)
-            ? compute_guest_file(compute, compute_guest_kind_from_text(record->type), vmid)
-            : NULL;
-    return !compute_guest_has_active_task(compute, vmid) &&
-           (file == NULL || strstr(file->bytes, "\njournal: ") == NULL);
+    const struct bin_module *module = self;
+    const struct atl_bin bin = module->may_have_transit
+                                   ? atl_bin_from_cache(survey->compute->tree_cache, survey->arena)
+                                   : (struct atl_bin){0};
+    for (const struct atl_bin_entry *entry = bin.items; entry != NULL && entry < bin.items + bin.count;
+         entry++) {
+        if (!is_in_transit_here(survey->compute, entry->record) ||
+            entry->record->transit->vmid != survey->vmid)
+            continue;
+        if (atl_revision_compare(entry->revision, module->rested) > 0 || survey->has_active_task ||
+            survey->is_unsettled || atl_tree_cache_frozen(survey->compute->tree_cache))
+            return COMPUTE_FOUND_LIVING;
+        Atoll__Bin__V1__Work *spec = pb_bin_work_new(survey->arena);
+        pb_bin_work_add_entry(spec, survey->arena, NULL, entry->record->id);
+        spec->revision = atl_revision_new_message(survey->arena, entry->revision);
+        *ret_repair =
+            (struct compute_repair){.operation = "bin",
+                                    .origin = atl_arena_format(survey->arena, "entry %s at revision %" PRIu64,
+                                                               entry->record->id, entry->revision.number),
+                                    .type = "binsettle",
+                                    .spec = &spec->base};
+        return COMPUTE_FOUND_UNFINISHED;
+    }
+    return COMPUTE_FOUND_NOTHING;
 }
 
-/* A restore writes its record before its task starts, so only a record that has rested for a round is due. */
-static void settle_entries(void *user)
+/* Makes the loop of repairs look at each guest with an entry in transit. */
+static void watch_entries(void *user)
 {
     struct bin_module *module = user;
     struct compute_agent *compute = module->compute;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_revision rested = module->rested;
-    module->rested = atl_tree_cache_revision(compute->tree_cache);
-    if (!module->may_have_transit || atl_clock_monotonic() < module->next_try_at ||
-        atl_tree_cache_frozen(compute->tree_cache))
+    module->rested = module->seen;
+    module->seen = atl_tree_cache_revision(compute->tree_cache);
+    if (!module->may_have_transit)
         return;
-
     const struct atl_bin bin = atl_bin_from_cache(compute->tree_cache, &arena);
     module->may_have_transit = false;
     for (size_t i = 0; i < bin.count; i++) {
-        const Atoll__Bin__V1__Record *record = bin.items[i].record;
-        const enum atl_bin_state state = atl_bin_state_of(record);
-        if ((state != ATL_BIN_MOVING && state != ATL_BIN_RETURNED) ||
-            strcmp(record->transit->node, compute->options.node) != 0)
+        if (!is_in_transit_here(compute, bin.items[i].record))
             continue;
         module->may_have_transit = true;
-        if (atl_revision_compare(bin.items[i].revision, rested) <= 0 && is_at_rest(compute, record))
-            start_settling(compute, &bin.items[i], &arena);
+        compute_repairs_watch(compute, bin.items[i].record->transit->vmid);
     }
 }
 
@@ -199,24 +205,13 @@ static void on_bin_change(ATL_UNUSED const char *path, ATL_UNUSED const struct a
     ((struct bin_module *)user)->may_have_transit = true;
 }
 
-static void on_bin_task_change(void *self, const struct atl_task_info *info)
-{
-    struct bin_module *module = self;
-    if (info->state != ATL_TASK_STOPPED || strcmp(info->parts.type, "binsettle") != 0)
-        return;
-    if (compute_task_succeeded(info))
-        module->pause = 0;
-    else if (module->pause < 5 * ATL_MINUTE)
-        module->pause = module->pause * 2 + ATL_SECOND;
-    module->next_try_at = atl_clock_monotonic() + module->pause;
-}
-
 static enum atl_code open_bin(struct compute_agent *compute, void **ret_self,
                               ATL_UNUSED struct atl_error *err)
 {
     struct bin_module *module = atl_new0(struct bin_module);
     module->compute = compute;
-    module->timer = atl_loop_timer(compute->loop, ATL_SECOND, ATL_SECOND, settle_entries, module);
+    module->timer = atl_loop_timer(compute->loop, ATL_SECOND, ATL_SECOND, watch_entries, module);
+    compute_repairs_add_finder(compute, COMPUTE_FINDER_BIN, find_entry_in_transit, module);
     atl_tree_cache_on_change(compute->tree_cache, ATL_BIN_FOLDER, on_bin_change, module);
     ATL_SERVE(compute->bus, bin_v1_Bin, compute);
     compute_bin_serve_deleted_guests(compute);
@@ -240,5 +235,4 @@ const struct compute_module compute_bin_module = {.name = "bin",
                                                   .open = open_bin,
                                                   .close = close_bin,
                                                   .tasks = bin_tasks,
-                                                  .task_count = ATL_COUNT(bin_tasks),
-                                                  .task_changed = on_bin_task_change};
+                                                  .task_count = ATL_COUNT(bin_tasks)};

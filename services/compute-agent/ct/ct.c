@@ -487,31 +487,22 @@ static void sweep_file(const char *path, const struct atl_file *file, void *user
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (vmid == 0)
         return;
-    compute_ct_hooks.sweep_move(module, vmid);
-    compute_ct_volumes_sweep(module, vmid);
     if (compute_ct_find_guest(module, vmid) == NULL && compute_ct_wants_start(&module->host, vmid))
         follow_up_stop(module, vmid, true);
 }
 
-static void on_locked_arrival(uint32_t vmid, void *user)
-{
-    struct compute_ct_module *module = user;
-    if (module->swept)
-        compute_ct_volumes_sweep(module, vmid);
-}
-
-/* Looks for interrupted creations and migrations, once, when the tree cache and the task spool are ready. */
+/* Follows up the stops that happened while the agent was down, once the tree cache and the spool are ready.
+ */
 static void on_batch(void *user)
 {
     struct compute_ct_module *module = user;
     char prefix[COMPUTE_GUEST_PATH_MAX];
-    if (module->swept || module->compute->tasks == NULL || !atl_tree_cache_ready(module->compute->tree_cache))
+    if (module->has_followed_up || module->compute->tasks == NULL ||
+        !atl_tree_cache_ready(module->compute->tree_cache))
         return;
-    module->swept = true;
-    compute_cleanup_start(module->cleanup);
+    module->has_followed_up = true;
     compute_guest_folder(&compute_ct_kind, module->compute->options.node, prefix);
     atl_tree_cache_each(module->compute->tree_cache, prefix, sweep_file, module);
-    compute_ct_hooks.sweep_other_moves(module);
 }
 
 /* Reads the state of the container that an ended task has worked on. */
@@ -544,22 +535,29 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     const uint32_t reserved = compute_ct_reserved_id(module->compute, info);
     note_task_end(module, info, reserved ?: vmid);
     compute_ct_refill_spare_key(module);
-    if (reserved != 0) {
-        compute_cleanup_creation_ended(module->cleanup, info, reserved);
+    if (reserved != 0)
         release_volumes(module, reserved);
-    } else {
-        compute_cleanup_task_ended(module->cleanup, info);
-        compute_ct_hooks.move_changed(module, info, vmid);
-        compute_ct_volumes_changed(module, info, vmid);
-    }
+    else
+        compute_ct_volumes_changed(module, info);
     if (reserved != vmid)
         release_volumes(module, vmid);
     compute_push_soon(module->compute->push);
 }
 
-static void repair_guest(uint32_t vmid, void *user)
+static const Atoll__Bus__V1__Revision *reserved_at(const ProtobufCMessage *spec)
 {
-    compute_ct_volumes_sweep(user, vmid);
+    return ((const Atoll__Lxc__V1__TaskSpec *)spec)->reserved;
+}
+
+static enum compute_finding find_failed_creation(void *self, const struct compute_survey *survey,
+                                                 struct compute_repair *ret_repair)
+{
+    static const struct compute_creations creations = {.kind = &compute_ct_kind,
+                                                       .spec_type = &atl_msg_lxc_v1_TaskSpec,
+                                                       .find_creation = compute_ct_find_creation,
+                                                       .reserved_at = reserved_at,
+                                                       .build_spec = build_cleanup_spec};
+    return compute_cleanup_find(&creations, self, survey, ret_repair);
 }
 
 static void migrate(struct compute_ct_module *module, struct atl_request *request,
@@ -614,18 +612,10 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                        driver->start_program);
     compute_guest_folder(&compute_ct_kind, compute->options.node, prefix);
     module->infos = compute_guest_info_open(compute->tree_cache, prefix, read_info);
-    compute_guest_info_on_locked_arrival(module->infos, on_locked_arrival, module);
+    compute_repairs_follow(compute, &compute_ct_kind, module->infos);
     compute_ct_file_calls_open(module);
     find_running_containers(module);
-    const struct compute_cleanup_options cleanup = {.compute = compute,
-                                                    .kind = &compute_ct_kind,
-                                                    .infos = module->infos,
-                                                    .spec_type = &atl_msg_lxc_v1_TaskSpec,
-                                                    .find_creation = compute_ct_find_creation,
-                                                    .build_spec = build_cleanup_spec,
-                                                    .repair = repair_guest,
-                                                    .user = module};
-    module->cleanup = compute_cleanup_open(&cleanup);
+    compute_repairs_add_finder(compute, COMPUTE_FINDER_CT_CREATION, find_failed_creation, module);
     atl_tree_cache_on_batch(compute->tree_cache, on_batch, module);
     serve_methods(module);
     compute_ct_volumes_serve(module);
@@ -643,7 +633,6 @@ static void module_close(void *self)
     for (size_t i = 0; i < module->guest_count; i++)
         free_guest(module->guests[i]);
     free(module->guests);
-    compute_cleanup_close(&module->cleanup);
     compute_guest_info_close(&module->infos);
     module->driver->close(&module->host);
     free(module);

@@ -50,8 +50,7 @@ struct compute_ct_module {
     struct atl_pool *file_pool;            /* see file_calls.h */
     char start_program[320];
     struct atl_process *key_generator; /* NULL: none runs */
-    struct compute_cleanup *cleanup;   /* removes interrupted creations */
-    bool swept;                        /* the search for interrupted tasks has run */
+    bool has_followed_up;              /* on the containers that stopped while the agent was down */
 };
 
 /* Answers a request like Lxc.Create without `restore`. launch may be NULL. Both live as long as the request.
@@ -142,15 +141,10 @@ void compute_ct_prepare_internal_start(struct compute_ct_module *module, uint32_
 bool compute_ct_is_preparing(const struct compute_ct_module *module, uint32_t vmid);
 void compute_ct_free_start_ops(struct compute_ct_module *module);
 
-/*
- * Operations on volumes (rpc_volumes.c). _changed() handles the end of a task; _sweep() repairs a container
- * that has a journal when the agent starts.
- */
+/* Operations on volumes (rpc_volumes.c). _changed() handles the end of a task. */
 void compute_ct_volumes_serve(struct compute_ct_module *module);
 void compute_ct_volumes_close(struct compute_ct_module *module);
-void compute_ct_volumes_changed(struct compute_ct_module *module, const struct atl_task_info *info,
-                                uint32_t vmid);
-void compute_ct_volumes_sweep(struct compute_ct_module *module, uint32_t vmid);
+void compute_ct_volumes_changed(struct compute_ct_module *module, const struct atl_task_info *info);
 /* Refuses a start while a task that replaces volumes is on its way to lock the file. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_volumes_idle(const struct compute_ct_module *module,
                                                            uint32_t vmid, struct atl_error *err);

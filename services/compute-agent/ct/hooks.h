@@ -16,9 +16,6 @@ struct compute_ct_hooks {
                              const Atoll__Remote__V1__IncomingRequest *incoming, struct atl_error *err);
     atl_handler_fn *migrate;
     atl_handler_fn *migrate_precondition;
-    void (*move_changed)(struct compute_ct_module *module, const struct atl_task_info *info, uint32_t vmid);
-    void (*sweep_move)(struct compute_ct_module *module, uint32_t vmid);
-    void (*sweep_other_moves)(struct compute_ct_module *module);
 
     /* --- replica/; see replica/hooks.h --- */
     compute_ct_worker_fn *interrupt_replica;

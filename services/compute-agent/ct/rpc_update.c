@@ -235,7 +235,7 @@ static enum atl_code remove_lock(struct update_op *update_op)
     if (compute_guest_lock_binds(compute_ct_doc_lock(&update_op->doc), true))
         return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&update_op->doc), err);
     /* The recovery of an interrupted migration needs the lock; the sweep starts its task. */
-    if (!update_op->module->swept)
+    if (!compute_repairs_have_begun(update_op->module->compute))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the compute-agent is starting - try again");
     ATL_TRY(compute_guest_check_lock_stale(update_op->module->compute, &compute_ct_kind, update_op->in->vmid,
                                            err));

@@ -7,6 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "core/ct/slots.h"
+#include "ct/creations.h"
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
 #include "guest/target_storage.h"
@@ -198,41 +199,44 @@ static enum atl_code rpc_repair(struct compute_ct_module *module, struct atl_req
     return ATL_OK;
 }
 
-static bool has_journal(const struct compute_ct_module *module, uint32_t vmid)
+/* Returns the guest's last task if a kill has ended it in the middle of an operation, or else NULL. */
+static const struct atl_task_info *find_killed_operation(const struct compute_survey *survey)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (const struct atl_task_info *task = survey->tasks; task < survey->tasks + survey->task_count; task++)
+        if (task->outcome == ATL_OUTCOME_INTERRUPTED && find_operation(task->parts.type) != NULL &&
+            !compute_survey_has_moved_on(survey, task) && compute_ct_reserved_id(survey->compute, task) == 0)
+            return task;
+    return NULL;
+}
+
+/* A killed worker gets a repair also without a journal, because the cache may not have its last write yet. */
+static enum compute_finding find_unfinished_operation(void *self, const struct compute_survey *survey,
+                                                      struct compute_repair *ret_repair)
+{
     struct compute_ct_doc doc;
-    const struct compute_guest_info *info = compute_guest_info_find(module->infos, vmid);
-    return info != NULL && info->lock != NULL &&
-           compute_ct_load_doc(module, vmid, &arena, &doc, NULL) == ATL_OK && doc.now->journal != NULL;
+    if (survey->kind != &compute_ct_kind || compute_guest_lock_is(survey->lock, "create"))
+        return COMPUTE_FOUND_NOTHING;
+    const struct atl_task_info *killed = find_killed_operation(survey);
+    const bool has_journal = survey->lock != NULL &&
+                             compute_ct_load_doc(self, survey->vmid, survey->arena, &doc, NULL) == ATL_OK &&
+                             doc.now->journal != NULL;
+    if (killed == NULL && !has_journal)
+        return COMPUTE_FOUND_NOTHING;
+    const bool has_arrived =
+        atl_revision_equal(survey->locked_since, survey->file->revision) && survey->task_count == 0;
+    if (killed == NULL && (survey->has_active_task || (survey->rested < ATL_SECOND && !has_arrived)))
+        return COMPUTE_FOUND_LIVING;
+    *ret_repair =
+        (struct compute_repair){.operation = survey->lock ?: killed->parts.type,
+                                .origin = killed != NULL ? killed->upid : compute_survey_revision(survey),
+                                .type = "vzrepair",
+                                .spec = &compute_ct_task_spec_new(self, survey->vmid, survey->arena)->base};
+    return COMPUTE_FOUND_UNFINISHED;
 }
 
-static void start_repair(struct compute_ct_module *module, uint32_t vmid)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_error error = {0};
-    const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
-    if (compute_task_begin_internal(module->compute, "vzrepair", id,
-                                    &compute_ct_task_spec_new(module, vmid, &arena)->base, NULL,
-                                    &error) != ATL_OK)
-        atl_log(ATL_ERROR, "clean-up-failed", "cannot repair container %s: %s", id, error.text);
-}
-
-void compute_ct_volumes_changed(struct compute_ct_module *module, const struct atl_task_info *info,
-                                uint32_t vmid)
+void compute_ct_volumes_changed(struct compute_ct_module *module, const struct atl_task_info *info)
 {
     answer_waiting_request(module, info);
-    if (!module->swept || find_operation(info->parts.type) == NULL || compute_task_succeeded(info))
-        return;
-    /* The cache may not have the last write of a killed worker yet. */
-    if (info->outcome == ATL_OUTCOME_INTERRUPTED || has_journal(module, vmid))
-        start_repair(module, vmid);
-}
-
-void compute_ct_volumes_sweep(struct compute_ct_module *module, uint32_t vmid)
-{
-    if (has_journal(module, vmid) && !compute_guest_has_active_task(module->compute, vmid))
-        start_repair(module, vmid);
 }
 
 ATL_HANDLERS(lxc_v1_LxcVolumes, struct compute_ct_module, .ListSnapshots_try = compute_ct_rpc_list_snapshots,
@@ -247,5 +251,7 @@ ATL_HANDLERS(lxc_v1_LxcVolumes, struct compute_ct_module, .ListSnapshots_try = c
 
 void compute_ct_volumes_serve(struct compute_ct_module *module)
 {
+    compute_repairs_add_finder(module->compute, COMPUTE_FINDER_CT_OPERATION, find_unfinished_operation,
+                               module);
     ATL_SERVE(module->compute->bus, lxc_v1_LxcVolumes, module);
 }

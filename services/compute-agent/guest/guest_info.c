@@ -9,7 +9,7 @@
 
 struct compute_guest_info_table {
     compute_guest_info_fn *read;
-    compute_guest_arrival_fn *on_arrival;
+    compute_guest_change_fn *on_change;
     void *user;
     struct compute_guest_info **rows; /* sorted by id */
     size_t count;
@@ -67,15 +67,15 @@ static void on_file_changed(const char *path, const struct atl_file *file, void 
         return;
     struct compute_guest_info *row = atl_new0(struct compute_guest_info);
     row->vmid = vmid;
+    const bool is_new = compute_guest_info_find(table, vmid) == NULL;
     if (file != NULL && table->read(file, row) == ATL_OK) {
-        bool arrives = row->lock != NULL && compute_guest_info_find(table, vmid) == NULL;
         insert_row(table, row);
-        if (arrives && table->on_arrival != NULL)
-            table->on_arrival(vmid, table->user);
-        return;
+    } else {
+        row_free(row);
+        remove_row(table, vmid);
     }
-    row_free(row);
-    remove_row(table, vmid);
+    if (table->on_change != NULL)
+        table->on_change(vmid, is_new, table->user);
 }
 
 struct compute_guest_info_table *compute_guest_info_open(struct atl_tree_cache *tree_cache,
@@ -88,10 +88,10 @@ struct compute_guest_info_table *compute_guest_info_open(struct atl_tree_cache *
     return table;
 }
 
-void compute_guest_info_on_locked_arrival(struct compute_guest_info_table *table,
-                                          compute_guest_arrival_fn *fn, void *user)
+void compute_guest_info_on_change(struct compute_guest_info_table *table, compute_guest_change_fn *fn,
+                                  void *user)
 {
-    table->on_arrival = fn;
+    table->on_change = fn;
     table->user = user;
 }
 

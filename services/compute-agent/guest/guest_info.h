@@ -38,10 +38,10 @@ struct compute_guest_info_table *compute_guest_info_open(struct atl_tree_cache *
                                                          const char *prefix, compute_guest_info_fn *read);
 void compute_guest_info_close(struct compute_guest_info_table **table);
 
-/* Calls fn for each guest that comes into the folder with a lock, as after a failover. One caller only. */
-typedef void compute_guest_arrival_fn(uint32_t vmid, void *user);
-void compute_guest_info_on_locked_arrival(struct compute_guest_info_table *table,
-                                          compute_guest_arrival_fn *fn, void *user);
+/* Calls fn after each change of a guest's file. is_new: the table did not have the guest. One caller only. */
+typedef void compute_guest_change_fn(uint32_t vmid, bool is_new, void *user);
+void compute_guest_info_on_change(struct compute_guest_info_table *table, compute_guest_change_fn *fn,
+                                  void *user);
 
 /* Sorted by id; borrowed until the next round of the loop. */
 size_t compute_guest_info_count(const struct compute_guest_info_table *table);

@@ -2,12 +2,14 @@
 #include "guest/task.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "atoll/pool/v1/pool.msg.h"
 #include "atoll/storage/v1/remains.msg.h"
 #include "pure/firewall_path.h"
+#include "pure/fnv.h"
 #include "pure/guest_identity.h"
 #include "pure/retired.h"
 #include "tree/txn.h"
@@ -174,19 +176,39 @@ enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges
     return ATL_OK;
 }
 
+/* Names the holder of a guest's lock after its task, so that the agent can release the lock of a dead worker.
+ */
+static char *new_lock_owner(const char *upid)
+{
+    return atl_format("compute-agent/%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, upid));
+}
+
+void compute_guest_release_dead_locks(struct atl_bus *bus, const struct atl_task_info *task)
+{
+    ATL_FREE_AT_EXIT char *owner = new_lock_owner(task->upid);
+    const char *receiver = strchr(task->parts.id, '>'); /* see compute_task_handover_id() */
+    const uint32_t guests[] = {atl_upid_guest(&task->parts),
+                               receiver != NULL ? (uint32_t)strtoul(receiver + 1, NULL, 10) : 0};
+    for (size_t i = 0; i < ATL_COUNT(guests); i++) {
+        char name[COMPUTE_GUEST_LOCK_NAME_MAX];
+        compute_guest_treelock_name(guests[i], name);
+        if (guests[i] != 0)
+            atl_treelock_release_for(bus, name, owner);
+    }
+}
+
 enum atl_code compute_guest_acquire_lock(struct compute_guest_task *guest, bool wait_for_quorum,
                                          struct atl_error *err)
 {
     struct atl_bus *bus = NULL;
     ATL_TRY(atl_task_bus(guest->task, &bus, err));
     char name[COMPUTE_GUEST_LOCK_NAME_MAX];
-    char owner[128];
+    ATL_FREE_AT_EXIT char *owner = new_lock_owner(atl_task_upid(guest->task));
     compute_guest_treelock_name(guest->vmid, name);
-    (void)snprintf(owner, sizeof owner, "compute-agent@%.60s/%d", guest->node, (int)getpid());
     const atl_ns wait = 10 * ATL_SECOND;
     const atl_ns deadline = atl_clock_monotonic() + wait;
     struct atl_error error = {0};
-    while (atl_treelock_wait(bus, name, owner, LOCK_TTL_MS, wait, &guest->lock, &error) != ATL_OK)
+    while (atl_treelock_wait_as(bus, name, owner, LOCK_TTL_MS, wait, &guest->lock, &error) != ATL_OK)
         if (!wait_for_quorum || error.reason != ATL_REASON_NO_QUORUM || atl_clock_monotonic() >= deadline)
             return atl_fail_from(err, &error, "%s", error.text);
     guest->locked_at = atl_clock_monotonic();

@@ -88,6 +88,8 @@ ATL_MUST_CHECK enum atl_code compute_guest_renew_lock(struct compute_guest_task 
                                                       struct atl_error *err);
 /* Does nothing if the lock is not held. */
 void compute_guest_release_lock(struct compute_guest_task *guest);
+/* For the agent: releases the tree locks that a killed worker has held. Does not block. */
+void compute_guest_release_dead_locks(struct atl_bus *bus, const struct atl_task_info *task);
 
 /* --- volumes and unfinished creations (task_remove.c) --- */
 

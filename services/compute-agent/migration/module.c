@@ -13,14 +13,10 @@ static void module_attach(void)
     compute_vm_hooks.receive_live = compute_vm_task_receive;
     compute_vm_hooks.migrate = compute_vm_migrate;
     compute_vm_hooks.migrate_precondition = compute_vm_migrate_precondition;
-    compute_vm_hooks.sweep_moves = compute_vm_move_sweep;
     compute_vm_hooks.moves_are_idle = compute_vm_move_is_idle;
     compute_ct_hooks.receive = compute_guest_receive;
     compute_ct_hooks.migrate = compute_ct_rpc_migrate;
     compute_ct_hooks.migrate_precondition = compute_ct_rpc_migrate_precondition;
-    compute_ct_hooks.move_changed = compute_ct_move_changed;
-    compute_ct_hooks.sweep_move = compute_ct_move_sweep;
-    compute_ct_hooks.sweep_other_moves = compute_ct_move_sweep_rest;
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
@@ -42,10 +38,6 @@ static void module_close(void *self)
     compute_vm_receives_free(self);
 }
 
-/*
- * Passes the end of a task on to the recovery of VMs. Containers call a hook instead, because their recovery
- * must start before their volumes are released.
- */
 static void task_changed(void *self, const struct atl_task_info *info)
 {
     struct compute_vm_module *qemu = self;

@@ -33,29 +33,16 @@ atl_handler_fn compute_vm_migrate, compute_vm_migrate_precondition;
 void compute_vm_migration_serve(struct compute_vm_module *qemu);
 void compute_vm_remote_serve(struct compute_vm_module *qemu);
 void compute_vm_receives_free(struct compute_vm_module *qemu);
-/*
- * Handles the end of a task: fails a Receive request that waits for it, and starts a recovery task if a
- * migration worker was killed.
- */
+/* Handles the end of a task: fails a Receive request that waits for it. */
 void compute_vm_move_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
-/* Starts recovery for migrations that were interrupted while the agent was down. Called once. */
-void compute_vm_move_sweep(struct compute_vm_module *qemu);
-/* True if the sweep has run and no outgoing migration or its recovery is active. */
+/* True if the search for interrupted migrations has run, and no outgoing migration or its recovery is active.
+ */
 bool compute_vm_move_is_idle(const struct compute_vm_module *qemu);
 
 /* --- containers --- */
 
-/*
- * _changed() handles the end of a task; _sweep() recovers a container that is
- * still locked when the agent starts.
- */
 void compute_ct_remote_serve(struct compute_ct_module *module);
 void compute_ct_move_serve(struct compute_ct_module *module);
-void compute_ct_move_changed(struct compute_ct_module *module, const struct atl_task_info *info,
-                             uint32_t vmid);
-void compute_ct_move_sweep(struct compute_ct_module *module, uint32_t vmid);
-/* Recovers interrupted migrations of containers that were already handed over. */
-void compute_ct_move_sweep_rest(struct compute_ct_module *module);
 void compute_ct_rpc_migrate(struct atl_request *request, const ProtobufCMessage *input, void *user);
 void compute_ct_rpc_migrate_precondition(struct atl_request *request, const ProtobufCMessage *input,
                                          void *user);

@@ -95,142 +95,58 @@ void compute_ct_rpc_migrate(struct atl_request *request, const ProtobufCMessage 
 
 /* --- recovery --- */
 
-static void start_recovery(struct compute_ct_module *module, uint32_t vmid, const char *upid)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    char id[16];
-    struct atl_error error = {0};
-    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, vmid, &arena);
-    Atoll__Lxc__V1__MoveSpec move = pb_lxc_move_spec();
-    (void)snprintf(id, sizeof id, "%" PRIu32, vmid);
-    spec->move = &move;
-    move.target = spec->node; /* placeholder: the notes name the target */
-    move.cut_off = atl_arena_strdup(&arena, upid);
-    atl_log(ATL_NOTICE, "clean-up", "the migration of container %s was interrupted, starting recovery", id);
-    if (compute_task_begin_internal(module->compute, "vzmigrate", id, &spec->base, NULL, &error) != ATL_OK)
-        atl_log(ATL_ERROR, "task-failed", "cannot recover the migration of container %s: %s", id, error.text);
-}
-
-/* True if the container is still locked by a migration, or its file has left this node. */
-static bool needs_recovery(const struct compute_ct_module *module, uint32_t vmid)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct compute_ct_doc doc;
-    if (compute_ct_load_doc(module, vmid, &arena, &doc, NULL) != ATL_OK)
-        return true;
-    const char *lock = compute_ct_doc_lock(&doc);
-    return compute_guest_lock_is(lock, "migrate");
-}
-
-void compute_ct_move_changed(struct compute_ct_module *module, const struct atl_task_info *info,
-                             uint32_t vmid)
-{
-    /* The sweep finds tasks that end before the tree cache is ready. */
-    if (module->swept && strcmp(info->parts.type, "vzmigrate") == 0 && !compute_task_succeeded(info) &&
-        needs_recovery(module, vmid))
-        start_recovery(module, vmid, info->upid);
-}
-
 /* Returns a note of a task, or "" if the task has no such note. */
-static const char *read_note(const struct compute_ct_module *module, const struct atl_task_info *info,
-                             const char *name, struct atl_arena *arena)
+static const char *read_note(const struct compute_survey *survey, const struct atl_task_info *task,
+                             const char *name)
 {
-    return compute_read_optional_file(atl_arena_format(arena, "%s/tasks/compute-agent/%s/%s",
-                                                       module->compute->options.state_dir, info->upid, name),
-                                      arena);
+    return compute_read_optional_file(atl_arena_format(survey->arena, "%s/tasks/compute-agent/%s/%s",
+                                                       survey->compute->options.state_dir, task->upid, name),
+                                      survey->arena);
 }
 
 /*
- * A move to another cluster begins only without a lock, and leaves the lock 'migrate' on purpose. So the lock
- * does not belong to an earlier migration, and a rollback of that would run the container in both clusters.
+ * Returns the newest migration or recovery that has left notes, unless a later task has settled the guest. A
+ * move to another cluster counts as such a task: it begins only without a lock, and leaves the lock 'migrate'
+ * on purpose. A rollback of the earlier migration would run the container in both clusters.
  */
-static bool has_later_remote_move(const struct compute_ct_module *module, const struct atl_task_info *info,
-                                  struct atl_arena *arena)
+static const struct atl_task_info *find_last_move(const struct compute_survey *survey)
 {
-    const struct atl_upid_filter filter = {.type = "vzremote", .id = info->parts.id};
-    struct atl_task_info *infos = NULL;
-    size_t count = 0;
-    size_t total = 0;
-    atl_task_list(module->compute->reader, &filter, arena, &infos, &count, &total);
-    for (size_t i = 0; i < count; i++)
-        if (infos[i].parts.start >= info->parts.start)
-            return true;
-    return false;
+    const struct atl_task_info *end = survey->tasks + survey->task_count;
+    const struct atl_task_info *last = NULL;
+    for (const struct atl_task_info *task = survey->tasks; task < end; task++)
+        if (strcmp(task->parts.type, "vzmigrate") == 0 &&
+            (last == NULL || compute_task_is_newer(task, last)) &&
+            (task->state != ATL_TASK_STOPPED || compute_task_succeeded(task) ||
+             read_note(survey, task, "move")[0] != '\0'))
+            last = task;
+    for (const struct atl_task_info *task = survey->tasks; last != NULL && task < end; task++)
+        if (strcmp(task->parts.type, "vzremote") == 0 && task->parts.start >= last->parts.start)
+            return NULL;
+    return last;
 }
 
-/* Recovers a locked container without an active migration, from the newest task that left notes. */
-void compute_ct_move_sweep(struct compute_ct_module *module, uint32_t vmid)
+/* Recovers a container that a failed migration has left locked, or whose worker died after the handover. */
+static enum compute_finding find_ct_migration(void *self, const struct compute_survey *survey,
+                                              struct compute_repair *ret_repair)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    char id[16];
-    struct atl_task_info *infos = NULL;
-    size_t count = 0;
-    size_t total = 0;
-    if (!needs_recovery(module, vmid))
-        return;
+    const bool is_locked = survey->kind == &compute_ct_kind && compute_guest_lock_is(survey->lock, "migrate");
+    const struct atl_task_info *task = is_locked || survey->kind == NULL ? find_last_move(survey) : NULL;
+    if (task == NULL || compute_task_succeeded(task))
+        return COMPUTE_FOUND_NOTHING;
+    if (task->state != ATL_TASK_STOPPED)
+        return COMPUTE_FOUND_LIVING;
+    if (task->outcome != ATL_OUTCOME_INTERRUPTED && (!is_locked || compute_survey_has_moved_on(survey, task)))
+        return COMPUTE_FOUND_NOTHING;
+    if (task->outcome != ATL_OUTCOME_INTERRUPTED && survey->rested < ATL_SECOND)
+        return COMPUTE_FOUND_LIVING; /* the cache may not have the task's last write yet */
 
-    (void)snprintf(id, sizeof id, "%" PRIu32, vmid);
-    const struct atl_upid_filter filter = {.type = "vzmigrate", .id = id};
-    atl_task_list(module->compute->reader, &filter, &arena, &infos, &count, &total);
-    for (size_t i = 0; i < count; i++)
-        if (infos[i].state != ATL_TASK_STOPPED)
-            return;
-
-    for (size_t i = 0; i < count; i++)
-        if (read_note(module, &infos[i], "move", &arena)[0] != '\0') {
-            if (!has_later_remote_move(module, &infos[i], &arena))
-                start_recovery(module, vmid, infos[i].upid);
-            return;
-        }
-}
-
-struct tasks {
-    const struct compute_ct_module *module;
-    struct atl_arena *arena;
-    struct atl_task_info *infos;
-    size_t count;
-};
-
-static bool has_notes(const struct tasks *tasks, const struct atl_task_info *info)
-{
-    return read_note(tasks->module, info, "move", tasks->arena)[0] != '\0';
-}
-
-/* True if another task has recovered this one, is recovering it, or will be recovered in its place. */
-static bool has_successor(const struct tasks *tasks, const struct atl_task_info *info)
-{
-    for (size_t i = 0; i < tasks->count; i++) {
-        const struct atl_task_info *other = &tasks->infos[i];
-        const char *follows = read_note(tasks->module, other, "follows", tasks->arena);
-        if (follows[0] != '\0') {
-            if (strcmp(follows, info->upid) == 0 &&
-                (other->state != ATL_TASK_STOPPED || compute_task_succeeded(other) ||
-                 has_notes(tasks, other)))
-                return true;
-        } else if (compute_task_succeeded(other) && strcmp(other->parts.id, info->parts.id) == 0 &&
-                   other->parts.start >= info->parts.start) {
-            return true; /* a later migration succeeded */
-        }
-    }
-    return false;
-}
-
-/* Recovers migrations whose worker died after the handover. */
-void compute_ct_move_sweep_rest(struct compute_ct_module *module)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct tasks tasks = {.module = module, .arena = &arena};
-    const struct atl_upid_filter filter = {.type = "vzmigrate"};
-    size_t total = 0;
-    atl_task_list(module->compute->reader, &filter, &arena, &tasks.infos, &tasks.count, &total);
-    for (size_t i = 0; i < tasks.count; i++) {
-        const struct atl_task_info *info = &tasks.infos[i];
-        uint64_t vmid = compute_ct_number(info->parts.id);
-        if (vmid != UINT64_MAX && info->outcome == ATL_OUTCOME_INTERRUPTED &&
-            compute_guest_file(module->compute, &compute_ct_kind, (uint32_t)vmid) == NULL &&
-            has_notes(&tasks, info) && !has_successor(&tasks, info))
-            start_recovery(module, (uint32_t)vmid, info->upid);
-    }
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(self, survey->vmid, survey->arena);
+    spec->move = pb_lxc_move_spec_new(survey->arena);
+    spec->move->target = spec->node; /* placeholder: the notes name the target */
+    spec->move->cut_off = atl_arena_strdup(survey->arena, task->upid);
+    *ret_repair = (struct compute_repair){
+        .operation = "vzmigrate", .origin = task->upid, .type = "vzmigrate", .spec = &spec->base};
+    return COMPUTE_FOUND_UNFINISHED;
 }
 
 /* --- the target --- */
@@ -293,5 +209,6 @@ ATL_HANDLERS(lxc_v1_Moving, struct compute_ct_module, .Survey = handle_survey, .
 
 void compute_ct_move_serve(struct compute_ct_module *module)
 {
+    compute_repairs_add_finder(module->compute, COMPUTE_FINDER_CT_MIGRATION, find_ct_migration, module);
     ATL_SERVE(module->compute->bus, lxc_v1_Moving, module);
 }

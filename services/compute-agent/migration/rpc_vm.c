@@ -27,6 +27,7 @@
 #include "tree/cache_ties.h"
 #include "vm/processor.h"
 #include "vm/vm.h"
+#include "vm/volumes/rpc.h"
 
 /* --- Migrate --- */
 
@@ -534,44 +535,11 @@ static void handle_listening(struct compute_vm_module *qemu, struct atl_request 
 ATL_HANDLERS(qemu_v1_Migration, struct compute_vm_module, .Receive_try = handle_receive,
              .Listening = handle_listening, .OfferProcessor_try = compute_move_offer_processor);
 
-void compute_vm_migration_serve(struct compute_vm_module *qemu)
-{
-    ATL_SERVE(qemu->compute->bus, qemu_v1_Migration, qemu);
-}
-
 /* --- recovery --- */
 
 static bool is_move(const struct atl_task_info *info)
 {
     return compute_task_is_of(info, "qmigrate,qmreceive,qmremote");
-}
-
-static bool is_interrupted(const struct atl_task_info *info)
-{
-    return is_move(info) && info->outcome == ATL_OUTCOME_INTERRUPTED;
-}
-
-static void start_recovery(struct compute_vm_module *qemu, const struct atl_task_info *info)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Qemu__V1__Work *old = (const Atoll__Qemu__V1__Work *)compute_task_spec(
-        qemu->compute, info->upid, &atl_msg_qemu_v1_Work, &arena);
-    struct atl_error error = {0};
-    if (old == NULL) {
-        atl_log(ATL_ERROR, "clean-up-failed", "cannot read the specification of task %s", info->upid);
-        return;
-    }
-
-    Atoll__Qemu__V1__Work *spec = atl_arena_new(&arena, Atoll__Qemu__V1__Work);
-    *spec = *old;
-    if (old->upid == NULL) /* an interrupted recovery keeps the UPID of the task with the notes */
-        spec->upid = atl_arena_strdup(&arena, info->upid);
-    if (compute_task_begin_internal(qemu->compute, compute_task_cleanup_type(info, &arena), info->parts.id,
-                                    &spec->base, NULL, &error) != ATL_OK)
-        atl_log(ATL_ERROR, "clean-up-failed", "cannot recover the migration of VM %s: %s", info->parts.id,
-                error.text);
-    else
-        atl_log(ATL_NOTICE, "clean-up", "task %s was interrupted, starting recovery", info->upid);
 }
 
 void compute_vm_move_ended(struct compute_vm_module *qemu, const struct atl_task_info *info)
@@ -582,8 +550,6 @@ void compute_vm_move_ended(struct compute_vm_module *qemu, const struct atl_task
         (void)atl_fail(&error, ATL_E_STATE, NULL, "%s", info->exit);
         atl_request_fail(waiting, &error, NULL);
     }
-    if (qemu->swept && is_interrupted(info))
-        start_recovery(qemu, info);
 }
 
 bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
@@ -592,7 +558,7 @@ bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
     struct atl_task_info *infos = NULL;
     size_t count = 0;
     size_t total = 0;
-    if (!qemu->swept)
+    if (!compute_repairs_have_begun(qemu->compute))
         return false;
 
     atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){.active = true}, &arena, &infos,
@@ -604,30 +570,41 @@ bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
 }
 
 /*
- * True if this is the guest's newest task of the type, and the guest has not moved to another cluster since,
- * which leaves it locked on purpose. `infos` has the newest task first.
+ * Returns whether this is the guest's newest task of its type, and the guest has not moved to another cluster
+ * since, which leaves it locked on purpose.
  */
-static bool is_newest(const struct atl_task_info *infos, size_t index, const char *type)
+static bool is_newest_move(const struct compute_survey *survey, const struct atl_task_info *task)
 {
-    for (size_t i = 0; i < index; i++)
-        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 &&
-            (compute_task_is_of(&infos[i], type) ||
-             (strcmp(infos[i].parts.type, "qmremote") == 0 && compute_task_succeeded(&infos[i]))))
+    const char *type = compute_task_cleanup_type(task, survey->arena);
+    for (const struct atl_task_info *other = survey->tasks; other < survey->tasks + survey->task_count;
+         other++)
+        if (compute_task_is_newer(other, task) &&
+            (strcmp(compute_task_cleanup_type(other, survey->arena), type) == 0 ||
+             (strcmp(other->parts.type, "qmremote") == 0 && compute_task_succeeded(other))))
             return false;
-    return compute_task_is_of(&infos[index], type);
+    return true;
 }
 
-void compute_vm_move_sweep(struct compute_vm_module *qemu)
+/* A failed recovery is repeated only while the guest is here and locked, because its notes may be outdated.
+ */
+static enum compute_finding find_vm_migration(ATL_UNUSED void *self, const struct compute_survey *survey,
+                                              struct compute_repair *ret_repair)
 {
-    static const char *const types[] = {"qmigrate", "qmreceive", "qmremote"};
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_task_info *infos = NULL;
-    size_t count = 0;
-    size_t total = 0;
-    atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){0}, &arena, &infos, &count, &total);
-    for (size_t k = 0; k < ATL_COUNT(types); k++)
-        for (size_t i = 0; i < count; i++)
-            if (is_interrupted(&infos[i]) && is_newest(infos, i, types[k]) &&
-                strcmp(infos[i].parts.node, qemu->compute->options.node) == 0)
-                start_recovery(qemu, &infos[i]);
+    for (const struct atl_task_info *task = survey->tasks; task < survey->tasks + survey->task_count;
+         task++) {
+        if (!is_move(task) || task->state != ATL_TASK_STOPPED || compute_task_succeeded(task) ||
+            strcmp(task->parts.node, survey->compute->options.node) != 0 || !is_newest_move(survey, task))
+            continue;
+        if (task->outcome == ATL_OUTCOME_INTERRUPTED ||
+            (compute_task_is_cleanup(task) && !compute_task_is_of(task, "qmreceive") &&
+             compute_guest_lock_is(survey->lock, "migrate") && !survey->has_active_task))
+            return compute_vm_plan_cleanup(survey, task, ret_repair);
+    }
+    return COMPUTE_FOUND_NOTHING;
+}
+
+void compute_vm_migration_serve(struct compute_vm_module *qemu)
+{
+    ATL_SERVE(qemu->compute->bus, qemu_v1_Migration, qemu);
+    compute_repairs_add_finder(qemu->compute, COMPUTE_FINDER_VM_MIGRATION, find_vm_migration, qemu);
 }

@@ -451,7 +451,6 @@ static enum atl_code recover_migration(struct compute_ct_move_op *move_op, struc
     struct compute_ct_task *worker = move_op->worker;
     atl_task_log(worker->task, "the migration %s was interrupted", move_op->spec->cut_off);
     struct atl_bus *bus = NULL;
-    ATL_TRY(atl_task_write_note(worker->task, "follows", move_op->spec->cut_off, err));
     ATL_TRY(atl_task_bus(worker->task, &bus, err));
     if (!compute_ct_move_load_notes(move_op, move_op->spec->cut_off))
         return ATL_OK; /* it had changed nothing */

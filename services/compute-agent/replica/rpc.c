@@ -10,7 +10,7 @@
 #include "core/migration/nodes.h"
 #include "ct/ct.h"
 #include "ct/hooks.h"
-#include "guest/guest.h"
+#include "guest/repairs.h"
 #include "io/log.h"
 #include "io/random.h"
 #include "migration/hooks.h"
@@ -22,7 +22,7 @@
 #include "vm/hooks.h"
 #include "vm/vm.h"
 
-enum { RUNNING_MAX = 16, LOG_MAX = 256 << 10, ADOPT_RETRY_S = 10 };
+enum { RUNNING_MAX = 16, LOG_MAX = 256 << 10 };
 
 static const atl_ns check_period = 2 * ATL_SECOND;
 
@@ -30,7 +30,10 @@ struct replicas {
     struct compute_agent *compute;
     struct atl_tasks *tasks;
     struct atl_timer *timer;
-    bool swept; /* the search for runs that were killed while the agent was down has run */
+    bool swept;         /* the search for runs that were killed while the agent was down has run */
+    uint32_t *captured; /* the guests that a killed worker may have left in a capture */
+    size_t captured_count;
+    uint32_t cases; /* counts the additions to that list */
 };
 
 static bool has_container(const struct replicas *replicas, uint32_t vmid)
@@ -63,17 +66,6 @@ static enum atl_code start_task(struct replicas *replicas, const char *type, con
     const struct atl_task_start start = {
         .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
     return atl_task_start(replicas->tasks, &start, upid, err);
-}
-
-static void start_repair(struct replicas *replicas, const char *type, uint32_t vmid)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_error error = {0};
-    const Atoll__Replication__V1__ReplicaWork *spec =
-        new_spec(replicas, NULL, vmid, has_container(replicas, vmid), &arena);
-    if (start_task(replicas, type, atl_arena_format(&arena, "%" PRIu32, vmid), &spec->base, &error) != ATL_OK)
-        atl_log(ATL_ERROR, "clean-up-failed", "cannot start %s for guest %" PRIu32 ": %s", type, vmid,
-                error.text);
 }
 
 /* --- runs --- */
@@ -226,24 +218,79 @@ static enum atl_code handle_check_for_user(struct replicas *replicas, struct atl
 
 /* --- repairs --- */
 
-/* A killed worker may have left the guest paused or frozen, or copy jobs in QEMU. Migrations capture disks
- * too. */
+static size_t find_captured(const struct replicas *replicas, uint32_t vmid)
+{
+    size_t at = 0;
+    while (at < replicas->captured_count && replicas->captured[at] != vmid)
+        at++;
+    return at;
+}
+
+static void add_captured(struct replicas *replicas, uint32_t vmid)
+{
+    if (find_captured(replicas, vmid) == replicas->captured_count) {
+        replicas->captured =
+            atl_realloc(replicas->captured, (replicas->captured_count + 1) * sizeof(uint32_t));
+        replicas->captured[replicas->captured_count++] = vmid;
+    }
+    replicas->cases++;
+    compute_repairs_watch(replicas->compute, vmid);
+}
+
+/* Notes a guest that a killed worker may have left paused or frozen, or with copy jobs. Migrations capture
+ * disks too. */
+static void on_listed_task_changed(void *self, const struct atl_task_info *info)
+{
+    struct replicas *replicas = self;
+    const uint32_t vmid = compute_task_guest(info);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const bool captures =
+        strcmp(info->parts.type, "replicate") == 0 ||
+        (compute_list_has("qmigrate,vzmigrate", info->parts.type) &&
+         atl_tree_cache_get(replicas->compute->tree_cache, atl_replica_path(vmid, &arena)) != NULL);
+    if (replicas->swept && captures && info->outcome == ATL_OUTCOME_INTERRUPTED)
+        add_captured(replicas, vmid);
+}
+
+static bool is_here(const struct replicas *replicas, uint32_t vmid)
+{
+    return compute_guest_file(replicas->compute, &compute_vm_kind, vmid) != NULL ||
+           has_container(replicas, vmid);
+}
+
 static void on_task_changed(const struct atl_task_info *info, void *user)
 {
     struct replicas *replicas = user;
-    uint32_t vmid = (uint32_t)strtoul(info->parts.id, NULL, 10);
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    bool captures =
-        strcmp(info->parts.type, "replicate") == 0 ||
-        ((strcmp(info->parts.type, "qmigrate") == 0 || strcmp(info->parts.type, "vzmigrate") == 0) &&
-         atl_tree_cache_get(replicas->compute->tree_cache, atl_replica_path(vmid, &arena)) != NULL);
-    if (replicas->swept && captures && info->outcome == ATL_OUTCOME_INTERRUPTED)
-        start_repair(replicas, "replicaclean", vmid);
+    const size_t at = find_captured(replicas, compute_task_guest(info));
+    if (info->state != ATL_TASK_STOPPED)
+        return;
+    if (at < replicas->captured_count && strcmp(info->parts.type, "replicaclean") == 0 &&
+        (compute_task_succeeded(info) || !is_here(replicas, replicas->captured[at])))
+        replicas->captured[at] = replicas->captured[--replicas->captured_count];
+    on_listed_task_changed(replicas, info);
+    compute_repairs_task_ended(replicas->compute, info);
 }
 
-static void on_listed_task_changed(void *self, const struct atl_task_info *info)
+static enum compute_finding plan_task(struct replicas *replicas, const struct compute_survey *survey,
+                                      const char *type, uint64_t origin, struct compute_repair *ret_repair)
 {
-    on_task_changed(info, self);
+    *ret_repair = (struct compute_repair){
+        .operation = type,
+        .origin = atl_arena_format(survey->arena, "case %" PRIu64, origin),
+        .type = type,
+        .spec = &new_spec(replicas, NULL, survey->vmid, has_container(replicas, survey->vmid), survey->arena)
+                     ->base,
+        .spool = replicas->tasks};
+    return COMPUTE_FOUND_UNFINISHED;
+}
+
+static enum compute_finding find_capture(void *self, const struct compute_survey *survey,
+                                         struct compute_repair *ret_repair)
+{
+    struct replicas *replicas = self;
+    return find_captured(replicas, survey->vmid) < replicas->captured_count
+               ? plan_task(replicas, survey, "replicaclean", replicas->cases, ret_repair)
+               : COMPUTE_FOUND_NOTHING;
 }
 
 static void sweep_guest(const char *path, const struct atl_file *file, void *user)
@@ -252,27 +299,38 @@ static void sweep_guest(const char *path, const struct atl_file *file, void *use
     struct replicas *replicas = user;
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (compute_replica_is_capturing(replicas->compute->options.run_dir, vmid))
-        start_repair(replicas, "replicaclean", vmid);
+        add_captured(replicas, vmid);
 }
 
-/* High availability moves only the configuration. */
-static void adopt_guest(const char *path, const struct atl_file *file, void *user)
+/* Returns whether the guest is here and its record names another owner. High availability moves only the
+ * file. */
+static bool needs_adoption(const struct replicas *replicas, uint32_t vmid, const struct atl_file *file)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (file == NULL || !is_here(replicas, vmid) || atl_tree_cache_frozen(replicas->compute->tree_cache))
+        return false;
+    const Atoll__Replication__V1__Record *record = atl_replica_read(file->bytes, file->size, &arena);
+    return record != NULL && strcmp(record->owner, replicas->compute->options.node) != 0;
+}
+
+static void watch_guest(const char *path, const struct atl_file *file, void *user)
 {
     struct replicas *replicas = user;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *id = path + strlen(ATL_REPLICA_RECORDS);
-    uint32_t vmid = (uint32_t)strtoul(id, NULL, 10);
-    struct atl_task_info info;
-    char dir[PATH_MAX];
-    if (compute_guest_file(replicas->compute, &compute_vm_kind, vmid) == NULL &&
-        !has_container(replicas, vmid))
-        return;
-    const Atoll__Replication__V1__Record *record = atl_replica_read(file->bytes, file->size, &arena);
-    if (record == NULL || strcmp(record->owner, replicas->compute->options.node) == 0)
-        return;
-    if (!atl_task_newest(replicas->tasks, "replicaadopt", id, &info, dir) ||
-        (info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) > ADOPT_RETRY_S))
-        start_repair(replicas, "replicaadopt", vmid);
+    const uint32_t vmid = (uint32_t)strtoul(path + strlen(ATL_REPLICA_RECORDS), NULL, 10);
+    if (needs_adoption(replicas, vmid, file))
+        compute_repairs_watch(replicas->compute, vmid);
+}
+
+static enum compute_finding find_adoption(void *self, const struct compute_survey *survey,
+                                          struct compute_repair *ret_repair)
+{
+    const struct atl_file *file =
+        atl_tree_cache_get(survey->compute->tree_cache, atl_replica_path(survey->vmid, survey->arena));
+    if (!needs_adoption(self, survey->vmid, file))
+        return COMPUTE_FOUND_NOTHING;
+    if (survey->has_active_task) /* a start or a migration adopts the replica itself */
+        return COMPUTE_FOUND_LIVING;
+    return plan_task(self, survey, "replicaadopt", file->revision.number, ret_repair);
 }
 
 static void on_timer(void *user)
@@ -287,8 +345,7 @@ static void on_timer(void *user)
         atl_tree_cache_each(compute->tree_cache, folder, sweep_guest, replicas);
     }
     replicas->swept = true;
-    if (!atl_tree_cache_frozen(compute->tree_cache))
-        atl_tree_cache_each(compute->tree_cache, ATL_REPLICA_RECORDS, adopt_guest, replicas);
+    atl_tree_cache_each(compute->tree_cache, ATL_REPLICA_RECORDS, watch_guest, replicas);
 }
 
 /* --- the module --- */
@@ -322,6 +379,8 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
         return ATL_OK;
     }
     replicas->timer = atl_loop_timer(compute->loop, check_period, check_period, on_timer, replicas);
+    compute_repairs_add_finder(compute, COMPUTE_FINDER_CAPTURE, find_capture, replicas);
+    compute_repairs_add_finder(compute, COMPUTE_FINDER_ADOPTION, find_adoption, replicas);
     ATL_SERVE(compute->bus, replication_v1_ReplicaRuns, replicas);
     ATL_SERVE(compute->bus, replication_v1_Recovery, replicas);
     return ATL_OK;
@@ -332,6 +391,7 @@ static void module_close(void *self)
     struct replicas *replicas = self;
     atl_timer_free(replicas->timer);
     atl_tasks_close(&replicas->tasks);
+    free(replicas->captured);
     free(replicas);
 }
 

@@ -16,9 +16,6 @@ struct compute_vm_hooks {
     enum atl_code (*discard_memory)(struct compute_vm_task *worker, struct atl_error *err);
     enum atl_code (*check_no_readers)(struct compute_vm_task *worker, struct atl_error *err);
     atl_handler_fn *hibernate;
-    void (*sweep_operations)(struct compute_vm_module *qemu);
-    void (*check_clone)(uint32_t vmid, void *qemu);
-    void (*repair_operation)(uint32_t vmid, void *qemu);
 
     /* --- migration/; see migration/module.h --- */
     enum atl_code (*receive)(struct compute_guest_task *task,
@@ -26,7 +23,6 @@ struct compute_vm_hooks {
     atl_task_fn *receive_live;
     atl_handler_fn *migrate;
     atl_handler_fn *migrate_precondition;
-    void (*sweep_moves)(struct compute_vm_module *qemu);
     bool (*moves_are_idle)(const struct compute_vm_module *qemu);
 
     /* --- replica/; see replica/hooks.h --- */

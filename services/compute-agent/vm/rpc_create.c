@@ -327,7 +327,7 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
         return atl_fail_for(
             err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
             ATL_CODED("vm-protected", "can't remove VM %" PRIu32 " - protection mode enabled"), in->vmid);
-    if (file.main->state->unfinished_restore != NULL && qemu->swept &&
+    if (file.main->state->unfinished_restore != NULL && compute_repairs_have_begun(qemu->compute) &&
         !compute_guest_has_active_task(qemu->compute, in->vmid))
         skiplock = true; /* nobody can remove this lock */
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))

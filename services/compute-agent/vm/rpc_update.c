@@ -69,7 +69,7 @@ static enum atl_code check_unlock(const struct update *update, struct atl_error 
 {
     if (!update->skiplock)
         return atl_fail(err, ATL_E_INVALID, "delete", "removing the lock needs skiplock=1");
-    if (!update->qemu->swept)
+    if (!compute_repairs_have_begun(update->qemu->compute))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the node is still looking for interrupted tasks");
     return compute_guest_check_lock_stale(update->qemu->compute, &compute_vm_kind, update->vmid, err);
 }

@@ -426,21 +426,24 @@ static const ProtobufCMessage *build_cleanup_spec(const struct compute_leftover 
     return &spec->base;
 }
 
-/* Looks for interrupted creations and migrations, once, when the tree cache and the task spool are ready. */
-static void sweep_once(struct compute_vm_module *qemu)
+static const Atoll__Bus__V1__Revision *reserved_at(const ProtobufCMessage *spec)
 {
-    if (qemu->swept || qemu->compute->tasks == NULL || !atl_tree_cache_ready(qemu->compute->tree_cache))
-        return;
-    qemu->swept = true;
-    compute_cleanup_start(qemu->cleanup);
-    compute_vm_hooks.sweep_moves(qemu);
-    compute_vm_hooks.sweep_operations(qemu);
+    return ((const Atoll__Qemu__V1__Work *)spec)->reserved;
+}
+
+static enum compute_finding find_failed_creation(void *self, const struct compute_survey *survey,
+                                                 struct compute_repair *ret_repair)
+{
+    static const struct compute_creations creations = {.kind = &compute_vm_kind,
+                                                       .spec_type = &atl_msg_qemu_v1_Work,
+                                                       .reserved_at = reserved_at,
+                                                       .build_spec = build_cleanup_spec};
+    return compute_cleanup_find(&creations, self, survey, ret_repair);
 }
 
 static void on_batch(void *user)
 {
     struct compute_vm_module *qemu = user;
-    sweep_once(qemu);
     compute_hardware_on_batch(qemu->hardware);
 }
 
@@ -458,15 +461,8 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     compute_guest_folder(&compute_vm_kind, compute->options.node, prefix);
     qemu->infos = compute_guest_info_open(compute->tree_cache, prefix, read_info);
     compute_vm_accel_open(qemu);
-    const struct compute_cleanup_options cleanup = {.compute = compute,
-                                                    .kind = &compute_vm_kind,
-                                                    .infos = qemu->infos,
-                                                    .spec_type = &atl_msg_qemu_v1_Work,
-                                                    .build_spec = build_cleanup_spec,
-                                                    .repair = compute_vm_hooks.repair_operation,
-                                                    .check_clone = compute_vm_hooks.check_clone,
-                                                    .user = qemu};
-    qemu->cleanup = compute_cleanup_open(&cleanup);
+    compute_repairs_follow(compute, &compute_vm_kind, qemu->infos);
+    compute_repairs_add_finder(compute, COMPUTE_FINDER_VM_CREATION, find_failed_creation, qemu);
     atl_tree_cache_on_batch(compute->tree_cache, on_batch, qemu);
     const struct compute_hypervisor_options options = {.loop = compute->loop,
                                                        .driver = driver,
@@ -501,7 +497,6 @@ static void module_close(void *self)
     compute_hardware_close(&qemu->hardware);
     compute_vm_waits_free(qemu);
     compute_vm_exits_free(qemu);
-    compute_cleanup_close(&qemu->cleanup);
     compute_guest_info_close(&qemu->infos);
     free(qemu->vms);
     free(qemu->devices);
@@ -522,7 +517,6 @@ static void task_changed(void *self, const struct atl_task_info *info)
         atl_log(ATL_WARNING, "guest-forced-off", "VM %s did not shut down and was powered off by force (%s)",
                 info->parts.id, info->upid);
     compute_vm_wait_ended(qemu, info);
-    compute_cleanup_task_ended(qemu->cleanup, info);
 }
 
 static const struct atl_task_type task_types[] = {

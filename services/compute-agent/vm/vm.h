@@ -48,8 +48,6 @@ struct compute_vm_module {
     struct compute_vm_exit *exits;      /* results of programs in guests, newest first */
     struct compute_vm_unplugs *unplugs; /* guests that were asked to release a device */
     struct compute_hardware *hardware;  /* mappings, CPU models and host devices */
-    struct compute_cleanup *cleanup;    /* removes interrupted creations */
-    bool swept;                         /* the search for interrupted tasks has run */
     uint32_t powered_vmid; /* the guest of the latest power task; the samples may lag behind it */
     atl_ns powered_until;
     struct compute_vm_receive *receives; /* requests that wait until a task listens */

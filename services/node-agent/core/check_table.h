@@ -250,6 +250,14 @@ static const struct node_check node_old_guest_unlocked = {
     .remedy = "Keep that site off the guest's networks until the old guest is locked or deleted.",
 };
 
+static const struct node_check node_operation_unfinished = {
+    .code = "operation-unfinished",
+    .kind = "operation",
+    .must_last = true,
+    .text = "Node {node} cannot finish the interrupted operation '{2}' of guest {1}: {3}.",
+    .remedy = "Remove the cause. The node then repeats the repair by itself.",
+};
+
 static const struct node_check node_plan_degraded = {
     .code = "plan-degraded",
     .kind = "recovery",

@@ -5,6 +5,7 @@
 #include <sys/timex.h>
 #include <time.h>
 
+#include "atoll/guest/v1/repairs.msg.h"
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/node.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
@@ -199,6 +200,25 @@ static enum atl_code check_paused_guests(struct atl_oneshot *call, struct node_c
     return ATL_OK;
 }
 
+static enum atl_code check_operations(struct atl_oneshot *call, struct node_checks *checks,
+                                      struct atl_error *err)
+{
+    const void *output = NULL;
+    ATL_TRY(atl_oneshot_call(call, &atl_rpc_guest_v1_Repairs_ListUnfinished,
+                             &pb_guest_list_unfinished_request_new(call->arena)->base, &output, err));
+    const Atoll__Guest__V1__ListUnfinishedReply *list = output;
+    for (size_t i = 0; i < list->n_entry; i++) {
+        const Atoll__Guest__V1__Unfinished *entry = list->entry[i];
+        const char *vmid = atl_arena_format(call->arena, "%" PRIu32, entry->vmid);
+        node_add_finding(&checks->own,
+                         &(struct node_finding){
+                             .check = &node_operation_unfinished,
+                             .subject = atl_arena_format(call->arena, "%s/%s", vmid, entry->operation),
+                             .words = {vmid, entry->operation, entry->error ?: "the repair has not ended"}});
+    }
+    return ATL_OK;
+}
+
 static enum atl_code check_certificate(struct atl_oneshot *call, struct node_checks *checks,
                                        struct atl_error *err)
 {
@@ -387,6 +407,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {.kind = "quorum", .run = check_cluster},
         {.kind = "storage", .run = check_storages},
         {.kind = "guest", .run = check_paused_guests},
+        {.kind = "operation", .run = check_operations, .is_optional = true},
         {.kind = "store", .run = node_check_stores},
         {.kind = "watchdog", .run = node_check_watchdog},
         {.kind = "kvm", .run = node_check_kvm},

@@ -582,6 +582,32 @@ static int by_vmid(const void *a, const void *b)
     return order != 0 ? order : strcmp(left->file, right->file);
 }
 
+/* The guest may have left the node, or the cluster, since the operation began. */
+void storage_damage_add_unfinished(struct storage_damage *damage, const char *node,
+                                   const Atoll__Guest__V1__ListUnfinishedReply *list)
+{
+    for (size_t i = 0; i < list->n_entry; i++) {
+        const Atoll__Guest__V1__Unfinished *entry = list->entry[i];
+        struct storage_guest guest = {
+            .vmid = entry->vmid, .node = node, .container = atl_text_begins(entry->operation, "vz")};
+        for (size_t k = 0; k < damage->uses->guest_count; k++)
+            if (damage->uses->guests[k]->vmid == entry->vmid)
+                guest.container = damage->uses->guests[k]->container;
+        Atoll__Cluster__V1__GuestFinding *finding = add_finding(damage, &guest, NULL, "unfinished");
+        finding->detail =
+            entry->error != NULL
+                ? atl_arena_format(damage->arena,
+                                   "The operation '%s' was interrupted, and its repair has failed: %s.",
+                                   entry->operation, entry->error)
+                : atl_arena_format(damage->arena, "The operation '%s' was interrupted.", entry->operation);
+        finding->remedy = atl_arena_strdup(
+            damage->arena,
+            entry->error != NULL
+                ? "Remove the cause of this failure. The node then repeats the repair by itself."
+                : "Wait a moment, because the node is repairing the guest.");
+    }
+}
+
 bool storage_damage_add_dangling(struct storage_damage *damage,
                                  const Atoll__Cluster__V1__ListDanglingReply *page)
 {

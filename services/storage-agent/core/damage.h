@@ -6,6 +6,7 @@
 #define STORAGE_CORE_DAMAGE_H
 
 #include "atoll/cluster/v1/check.pb-c.h"
+#include "atoll/guest/v1/repairs.pb-c.h"
 #include "core/uses.h"
 #include "pure/ties.h"
 
@@ -36,6 +37,10 @@ Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct stor
 /* Copies the reply, which has one entry for each volume of the query. node is borrowed. */
 void storage_damage_add_reply(struct storage_damage *damage, enum storage_round round, const char *node,
                               const Atoll__Cluster__V1__InspectReply *reply);
+
+/* Copies the operations that a node has not settled yet. node is borrowed. */
+void storage_damage_add_unfinished(struct storage_damage *damage, const char *node,
+                                   const Atoll__Guest__V1__ListUnfinishedReply *list);
 
 /* Copies the references that lead nowhere. Returns false if the report has no room for more. */
 bool storage_damage_add_dangling(struct storage_damage *damage,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/check.msg.h"
+#include "atoll/guest/v1/repairs.msg.h"
 #include "bus/handlers.h"
 #include "core/damage.h"
 #include "io/fs.h"
@@ -178,6 +179,31 @@ static void on_dangling_reply(const struct atl_reply *reply, void *user)
     atl_request_reply(check->request, &storage_damage_finish(check->damage)->base);
 }
 
+static void on_unfinished_reply(const struct atl_reply *reply, void *user)
+{
+    struct peer *peer = user;
+    struct check *check = peer->check;
+    if (reply->code == ATL_OK)
+        storage_damage_add_unfinished(check->damage, peer->node, (const void *)reply->output);
+    else if (!peer->failed)
+        storage_damage_unchecked(check->damage, peer->node,
+                                 atl_arena_format(check->uses.arena,
+                                                  "cannot list the unfinished operations: %s",
+                                                  reply->error.text));
+    if (--check->open_calls == 0)
+        query_references(check);
+}
+
+static void query_unfinished(struct check *check)
+{
+    const Atoll__Guest__V1__ListUnfinishedRequest request = pb_guest_list_unfinished_request();
+    check->open_calls = check->peer_count;
+    for (size_t i = 0; i < check->peer_count; i++)
+        (void)atl_bus_call(check->agent->bus, &atl_rpc_guest_v1_Repairs_ListUnfinished, &request.base,
+                           &(const struct atl_call_options){.node = i > 0 ? check->peers[i].node : NULL},
+                           on_unfinished_reply, &check->peers[i]);
+}
+
 static void keep_links(struct peer *peer, const Atoll__Cluster__V1__InspectReply *seen)
 {
     struct atl_arena *arena = peer->check->uses.arena;
@@ -206,7 +232,7 @@ static void on_inspect_reply(const struct atl_reply *reply, void *user)
     if (--check->open_calls == 0 && check->round == STORAGE_ROUND_OWN)
         query_nodes(check, STORAGE_ROUND_SEARCH);
     if (check->open_calls == 0)
-        query_references(check);
+        query_unfinished(check);
 }
 
 static void query_nodes(struct check *check, enum storage_round round)

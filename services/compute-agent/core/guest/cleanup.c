@@ -13,12 +13,3 @@ bool compute_cleanup_keeps(char *const *keep, size_t count, const char *volid)
     }
     return false;
 }
-
-atl_ns compute_cleanup_pause(unsigned int failed)
-{
-    enum { FIRST_S = 10, LONGEST_S = 600 };
-    if (failed == 0 || failed >= COMPUTE_CLEANUP_TRIES)
-        return 0;
-    uint64_t seconds = (uint64_t)FIRST_S << (failed - 1);
-    return (atl_ns)(seconds < LONGEST_S ? seconds : LONGEST_S) * ATL_SECOND;
-}

@@ -11,9 +11,6 @@ static void module_attach(void)
     compute_vm_hooks.discard_memory = compute_vm_discard_memory;
     compute_vm_hooks.check_no_readers = compute_vm_check_no_readers;
     compute_vm_hooks.hibernate = compute_vm_hibernate;
-    compute_vm_hooks.sweep_operations = compute_vm_operation_sweep;
-    compute_vm_hooks.check_clone = compute_vm_operation_check_clone;
-    compute_vm_hooks.repair_operation = compute_vm_operation_repair;
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
@@ -22,15 +19,9 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
     compute_vm_snapshots_serve(qemu);
     compute_vm_disks_serve(qemu);
-    compute_guest_info_on_locked_arrival(qemu->infos, compute_vm_operation_arrived, qemu);
+    compute_vm_add_finders(qemu);
     *ret_self = qemu;
     return ATL_OK;
-}
-
-static void task_changed(void *self, const struct atl_task_info *info)
-{
-    if (info->state == ATL_TASK_STOPPED)
-        compute_vm_operation_ended(self, info);
 }
 
 /* Both kinds of guests use this type. A VM's specification begins with a text, so it is no valid TaskSpec. */
@@ -62,5 +53,4 @@ const struct compute_module compute_disks_module = {
     .open = module_open,
     .tasks = tasks,
     .task_count = ATL_COUNT(tasks),
-    .task_changed = task_changed,
 };

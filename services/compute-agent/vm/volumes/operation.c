@@ -123,6 +123,14 @@ enum atl_code compute_vm_free_leftovers(struct compute_vm_task *worker, const ch
     if (new_ones && strstr(record, "\nend\n") != NULL) { /* without a complete record, every volume stays */
         const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
         ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
+        for (size_t i = 0; i < list->n_unread_storage; i++)
+            if ((worker->spec->upid != NULL ||
+                 text[0] == '\0') && /* an operation that has ended well left none */
+
+                !is_recorded(record, atl_arena_format(&worker->arena, "%s:", list->unread_storage[i]),
+                             &worker->arena))
+                return atl_fail(err, ATL_E_IO, NULL, "storage '%s' cannot be searched for unfinished volumes",
+                                list->unread_storage[i]);
         for (size_t i = 0; i < list->n_volume; i++) {
             const char *volid = list->volume[i]->volid;
             all =

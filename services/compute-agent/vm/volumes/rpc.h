@@ -33,17 +33,13 @@ bool compute_vm_may_allocate(struct compute_vm_start *start, const char *storage
 /* Answers the request with `error` if it is set, and otherwise starts the task. */
 void compute_vm_start_operation(struct compute_vm_start *start);
 
-/*
- * These start a task that settles an operation whose worker was killed: when that task ends, at the agent's
- * start, or for one guest.
- */
-void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
-void compute_vm_operation_sweep(struct compute_vm_module *qemu);
 void compute_vm_write_clone_reservation(char *name, char *display_name, struct atl_buf *text);
-/* Removes the reservation of a clone whose task has never started. */
-void compute_vm_operation_check_clone(uint32_t vmid, void *user);
-void compute_vm_operation_repair(uint32_t vmid, void *user);
-/* Does the same for a locked guest that has come from another node. `user` is the module. */
-compute_guest_arrival_fn compute_vm_operation_arrived;
+
+/* Gives guest/repairs.h the finders of interrupted operations and changes. */
+void compute_vm_add_finders(struct compute_vm_module *qemu);
+/* For a finder: plans the clean-up of a task. That is a task of the same type, which only settles. */
+enum compute_finding compute_vm_plan_cleanup(const struct compute_survey *survey,
+                                             const struct atl_task_info *task,
+                                             struct compute_repair *ret_repair);
 
 #endif
