@@ -5,7 +5,7 @@ pkg_check_modules(LIBVIRT REQUIRED libvirt libvirt-qemu) # only the headers; see
 # Each folder adds its own files to these targets.
 atl_core(compute_core LIBS atl_identity atl_proto PkgConfig::VM_CRYPTO PkgConfig::VM_JSON)
 target_include_directories(compute_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-atl_service(compute-agent main.c compute.c
+atl_service(compute-agent main.c compute.c operations.c
   LIBS compute_drivers compute_core atl_client atl_references atl_ties atl_stream atl_rest atl_proto PkgConfig::VM_JSON
   PkgConfig::VM_CRYPTO crypt)
 add_dependencies(atoll-compute-agent atoll-confine)

@@ -150,11 +150,6 @@ static const struct atl_task_type tasks[] = {{"vzbackup", compute_ct_task_backup
 
 static void attach_module(void)
 {
-    static const struct compute_ct_step steps[] = {{"end-backup", 2, compute_ct_step_end_backup},
-                                                   {"undo-restore", 1, compute_ct_step_undo_restore},
-                                                   {"end-restore", 1, compute_ct_step_end_restore},
-                                                   {0}};
-    compute_ct_hooks.backup_steps = steps;
     compute_ct_hooks.start_restore = compute_ct_start_restore;
     compute_ct_hooks.restore_new = compute_ct_restore_new;
 }

@@ -72,9 +72,7 @@ void compute_ct_start_restore(struct compute_ct_module *module, struct atl_reque
 /* Fills the reserved file of the worker from a backup. It is a part of the create task. */
 ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
 
-/* Steps of the journal. */
-compute_ct_step_fn compute_ct_step_end_backup;   /* end-backup SNAPSHOT|- thaw|keep|start */
-compute_ct_step_fn compute_ct_step_undo_restore; /* undo-restore HEX_OF_OLD_FILE, or - HEX_OF_BACKUP */
-compute_ct_step_fn compute_ct_step_end_restore;  /* end-restore COUNT [SNAPSHOT VOLUME]... KEEP... */
+/* Rows of the table of operations. */
+extern const struct compute_operation compute_ct_backup_operation, compute_ct_live_restore_operation;
 
 #endif

@@ -1,7 +1,7 @@
 /*
  * A live restore: the container starts as soon as its files exist, and atoll-lxc-files fills them
- * (ct/lxc-files/live.h). Before the start, the worker writes the new configuration with the journal's step
- * "undo-restore", which stops the container and keeps the volumes that it has written to.
+ * (ct/lxc-files/live.h). Before the start, the worker writes the new configuration with a journal, whose
+ * repair stops the container and keeps the volumes that it has written to.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "atoll/backup/v1/files.msg.h"
+#include "atoll/guest/v1/journal.msg.h"
 #include "atoll/lxc/v1/files.msg.h"
 #include "backup/ct_backup.h"
 #include "core/ct/backup.h"
@@ -33,55 +34,38 @@ static bool is_new_container(const struct compute_ct_task *worker)
     return worker->spec->reserved != NULL;
 }
 
-static void add_as_hex(struct atl_buf *journal, const char *bytes, size_t size)
+static enum atl_code write_journal(struct compute_ct_task *worker, struct atl_error *err)
 {
-    for (size_t i = 0; i < size; i++)
-        atl_buf_printf(journal, "%02x", (uint8_t)bytes[i]);
-}
-
-static bool read_hex(const char *word, struct atl_buf *bytes)
-{
-    for (const char *at = word; *at != '\0'; at += 2) {
-        if (atl_hex_value(at[0]) < 0 || atl_hex_value(at[1]) < 0)
-            return false;
-        atl_buf_char(bytes, (char)(atl_hex_value(at[0]) * 16 + atl_hex_value(at[1])));
-    }
-    return bytes->length > 0;
-}
-
-static enum atl_code build_journal(struct compute_ct_task *worker, struct atl_buf *journal,
-                                   struct atl_error *err)
-{
-    const char *backup = worker->spec->create->ostemplate;
-    atl_buf_text(journal, is_new_container(worker) ? "undo-restore - " : "undo-restore ");
+    Atoll__Guest__V1__Journal *journal =
+        compute_op_new_journal(&worker->guest, &compute_ct_live_restore_operation);
     if (is_new_container(worker)) {
-        add_as_hex(journal, backup, strlen(backup));
-        return ATL_OK;
+        pb_guest_journal_set_lock(journal, "create");
+        journal->backup = worker->spec->create->ostemplate;
+        return compute_ct_journal_write(worker, journal, err);
     }
     const struct atl_revision written = worker->guest.file.revision;
     ATL_TRY(compute_guest_read_file(&worker->guest, err));
     if (!atl_revision_equal(written, worker->guest.file.revision))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "CT %" PRIu32 " was changed during its restore",
                         worker->vmid);
-    add_as_hex(journal, worker->guest.file.bytes, worker->guest.file.size);
-    return ATL_OK;
+    pb_guest_journal_set_previous(journal, (const uint8_t *)worker->guest.file.bytes,
+                                  worker->guest.file.size);
+    return compute_ct_journal_write(worker, journal, err);
 }
 
-/* backup: in hexadecimal, or NULL. */
+/* backup may be NULL. */
 static enum atl_code keep_new_container(struct compute_ct_task *worker, const char *backup,
                                         struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf name = {0};
     Atoll__Lxc__V1__State *state = worker->doc.now->state;
-    state->unfinished_restore =
-        atl_arena_strdup(&worker->arena, backup != NULL && read_hex(backup, &name) ? name.data : "a backup");
+    state->unfinished_restore = atl_arena_strdup(&worker->arena, backup ?: "a backup");
     state->has_unfinished_writes = state->unfinished_writes = true;
     worker->doc.now->config->has_protection =
         false; /* nobody could lift it, and it refuses the next restore */
     worker->doc.now->config->protection = false;
     atl_task_log(worker->task, "the container stays locked; repeat the restore with force, which keeps the "
                                "present volumes as unused ones");
-    return compute_ct_journal_write(worker, "disk", NULL, err);
+    return compute_ct_write_lock(worker, "disk", err);
 }
 
 /* Gives the previous file the volumes on which the container has run, as unused ones. */
@@ -104,19 +88,17 @@ static enum atl_code keep_written_volumes(struct compute_ct_task *worker, struct
     return ATL_OK;
 }
 
-enum atl_code compute_ct_step_undo_restore(struct compute_ct_task *worker, char *const *words,
-                                           struct atl_error *err)
+static enum atl_code undo_restore(struct compute_op *op, struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_ct_task *worker = op->worker;
+    const ProtobufCBinaryData text = op->journal->previous;
     struct compute_ct_doc previous;
     ATL_TRY(worker->driver->stop(&worker->host, worker->vmid, err));
     worker->driver->clean(&worker->host, worker->vmid);
-    if (strcmp(words[0], "-") == 0)
-        return keep_new_container(worker, words[1], err);
-    if (!read_hex(words[0], &text))
-        return atl_fail(err, ATL_E_INVALID, NULL, "the line 'journal' of the configuration is damaged");
-    ATL_TRY(compute_ct_doc_read(atl_arena_strdup(&worker->arena, text.data), text.length, &worker->arena,
-                                &previous, err));
+    if (!op->journal->has_previous)
+        return keep_new_container(worker, op->journal->backup, err);
+    ATL_TRY(compute_ct_doc_read(atl_arena_strndup(&worker->arena, (const char *)text.data, text.len),
+                                text.len, &worker->arena, &previous, err));
     ATL_TRY(keep_written_volumes(worker, &previous, err));
     worker->doc = previous;
     ATL_TRY(compute_ct_write_config(worker, err));
@@ -124,16 +106,16 @@ enum atl_code compute_ct_step_undo_restore(struct compute_ct_task *worker, char 
     return compute_ct_journal_run(worker, err);
 }
 
+const struct compute_operation compute_ct_live_restore_operation = {
+    .name = "liverestore", .lock = "disk", .settle = undo_restore, .unlocks_itself = true};
+
 /* --- the restore --- */
 
 static enum atl_code start_container(void *user, struct atl_error *err)
 {
     struct compute_ct_task *worker = user;
-    ATL_BUF_AT_EXIT struct atl_buf journal = {0};
     struct atl_error error = {0};
-    ATL_TRY(build_journal(worker, &journal, err));
-    ATL_TRY(
-        compute_ct_journal_write(worker, is_new_container(worker) ? "create" : "disk", journal.data, err));
+    ATL_TRY(write_journal(worker, err));
     compute_crash_at_step(worker->task, "ct-restore-starting");
     atl_task_log(worker->task, "the container starts now; if the restore fails, its changes are kept");
     worker->has_started_early = compute_ct_start_guest(worker, &error) == ATL_OK;

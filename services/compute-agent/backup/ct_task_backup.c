@@ -1,6 +1,6 @@
 /*
  * The task that backs up a container. It reads a stopped container directly, and a running one from a storage
- * snapshot or in two passes (ct/lxc-files/save.c). The journal's step "end-backup" cleans up in every case.
+ * snapshot or in two passes (ct/lxc-files/save.c). The operation of its journal cleans up in every case.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "atoll/backup/v1/files.msg.h"
+#include "atoll/guest/v1/journal.msg.h"
 #include "atoll/lxc/v1/files.msg.h"
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/storage/v1/volume.atl.h"
@@ -398,42 +399,45 @@ static enum atl_code run_method(struct backup_op *op, struct atl_error *err)
 
 /* --- the end --- */
 
-enum atl_code compute_ct_step_end_backup(struct compute_ct_task *worker, char *const *words,
-                                         struct atl_error *err)
+static enum atl_code end_backup(struct compute_op *op, struct atl_error *err)
 {
+    struct compute_ct_task *worker = op->worker;
     struct atl_error error = {0};
-    const bool has_snapshot = strcmp(words[0], "-") != 0;
+    const bool has_snapshot = op->snapname != NULL;
     const bool is_running = compute_ct_task_is_running(worker, worker->vmid);
     worker->to_the_end = true;
     if (is_running && has_snapshot &&
         compute_ct_quiesce_images(worker, is_backed_up, worker, COMPUTE_CT_RELEASE, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s", error.text);
-    if (is_running && strcmp(words[1], "thaw") == 0 && set_frozen(worker, false, &error) != ATL_OK)
+    if (is_running && op->journal->afterwards == ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__THAW &&
+        set_frozen(worker, false, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s", error.text);
-    if (!is_running && strcmp(words[1], "start") == 0 && compute_ct_start_guest(worker, &error) != ATL_OK)
+    if (!is_running && op->journal->afterwards == ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__START &&
+        compute_ct_start_guest(worker, &error) != ATL_OK)
         atl_task_warn_undone(worker->task, "cannot start the container again: %s", error.text);
     if (has_snapshot)
         ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
     if (has_snapshot)
-        ATL_TRY(snapshot_volumes(worker, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[0], err));
-    return compute_ct_journal_write(worker, NULL, NULL, err);
+        ATL_TRY(snapshot_volumes(worker, COMPUTE_VOLUME_DELETE_SNAPSHOT, op->snapname, err));
+    return compute_ct_write_lock(worker, NULL, err);
 }
+
+const struct compute_operation compute_ct_backup_operation = {
+    .name = "backup", .lock = "backup", .settle = end_backup, .unlocks_itself = true};
 
 static enum atl_code lock_container(struct backup_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    const char *afterwards = "keep";
+    Atoll__Guest__V1__Journal *journal = compute_op_new_journal(&worker->guest, &compute_ct_backup_operation);
     op->was_frozen = op->method != READ_STOPPED && compute_ct_is_frozen(&worker->host, worker->vmid);
-    op->snapshot = op->method == READ_SNAPSHOT
-                       ? atl_arena_format(&worker->arena, "vzdump_%" PRId64, atl_clock_wall_seconds())
-                       : "-";
+    if (op->method == READ_SNAPSHOT)
+        op->snapshot = journal->snapname =
+            atl_arena_format(&worker->arena, "vzdump_%" PRId64, atl_clock_wall_seconds());
     if (op->method == READ_AFTER_STOP)
-        afterwards = "start";
+        pb_guest_journal_set_afterwards(journal, ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__START);
     else if (op->method != READ_STOPPED && !op->was_frozen)
-        afterwards = "thaw";
-    return compute_ct_journal_write(
-        worker, "backup", atl_arena_format(&worker->arena, "end-backup %s %s", op->snapshot, afterwards),
-        err);
+        pb_guest_journal_set_afterwards(journal, ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__THAW);
+    return compute_ct_journal_write(worker, journal, err);
 }
 
 /* The backup is complete before the container restarts, so a failure of the hook script is only a warning. */

@@ -1,6 +1,6 @@
 /*
  * Restores a container into new volumes. The container's file changes only when they are complete. For an
- * existing container, the journal's step "undo-copy" then removes the volumes that the file does not name:
+ * existing container, the operation of the journal then removes the volumes that the file does not name:
  * the new ones after a failure, and the old ones after a success. A creation with `force` replaces a
  * container in the same way. A live restore writes the file earlier; see ct_restore_live.c.
  * A restore in place first marks the file as unfinished; see core/guest/restore.h.
@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "atoll/backup/v1/files.msg.h"
+#include "atoll/guest/v1/journal.msg.h"
 #include "atoll/lxc/v1/files.msg.h"
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
@@ -207,46 +208,6 @@ enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_
 
 /* --- over an existing container --- */
 
-/* Returns " VOLUME" for each volume that has the container's id, but does not belong to its configuration. */
-static const char *list_foreign_volumes(struct compute_ct_task *worker)
-{
-    size_t count = 0;
-    char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
-    const char *words = "";
-    for (size_t i = 0; i < worker->spec->n_keep; i++)
-        if (!compute_cleanup_keeps(named, count, worker->spec->keep[i]))
-            words = atl_arena_format(&worker->arena, "%s %s", words, worker->spec->keep[i]);
-    return words;
-}
-
-/* The new file has no snapshots, so nothing else could remove them from the volumes that it keeps. */
-enum atl_code compute_ct_step_end_restore(struct compute_ct_task *worker, char *const *words,
-                                          struct atl_error *err)
-{
-    unsigned long count = strtoul(*words++, NULL, 10);
-    ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
-    for (; count > 0 && words[0] != NULL && words[1] != NULL; count--, words += 2) {
-        struct atl_error error = {0};
-        if (compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[1], words[0],
-                                          &error) == ATL_OK)
-            atl_task_log(worker->task, "'%s' no longer has the old snapshot '%s'", words[1], words[0]);
-        else
-            atl_task_warn(worker->task, "cannot remove the old snapshot '%s' of '%s': %s", words[0], words[1],
-                          error.text);
-    }
-    return compute_ct_step_undo_copy(worker, words, err);
-}
-
-static char *build_last_journal(struct compute_ct_task *worker, const struct compute_ct_doc *old,
-                                const char *foreign)
-{
-    size_t count = 0;
-    const char *snapshots = compute_ct_orphaned_snapshots(old, &worker->doc, &count);
-    if (count == 0)
-        return atl_arena_format(&worker->arena, "undo-copy%s", foreign);
-    return atl_arena_format(&worker->arena, "end-restore %zu%s%s", count, snapshots, foreign);
-}
-
 static enum atl_code reuse_volumes(struct compute_ct_task *worker, struct compute_ct_doc *next,
                                    struct atl_error *err)
 {
@@ -298,16 +259,6 @@ static enum atl_code refill_volumes(struct compute_ct_task *worker, const Atoll_
     return fill_volumes(worker, old, NULL, err);
 }
 
-/* A failure must not unlock a container that is half written, or that was locked before. */
-static char *build_first_journal(struct compute_ct_task *worker, const char *foreign)
-{
-    const Atoll__Lxc__V1__State *state = worker->doc.now->state;
-    const char *lock = state->unfinished_restore != NULL ? "disk" : state->lock;
-    if (lock == NULL)
-        return atl_arena_format(&worker->arena, "undo-copy%s", foreign);
-    return atl_arena_format(&worker->arena, "stay-locked %s%s", lock, foreign);
-}
-
 static enum atl_code announce_replaced(struct compute_ct_task *worker, struct atl_bin *ret_entries,
                                        struct atl_error *err)
 {
@@ -338,19 +289,22 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
     const struct compute_ct_doc *in_place = NULL;
     if (wants_in_place)
         ATL_TRY(plan_reuse(&worker, &in_place, err));
-    const char *foreign = list_foreign_volumes(&worker);
+    Atoll__Guest__V1__Journal *journal =
+        compute_ct_new_copy_journal(&worker, worker.spec->keep, worker.spec->n_keep);
+    /* A failure must not unlock a container that is half written, or that was locked before. */
+    pb_guest_journal_set_next_lock(journal, state->unfinished_restore != NULL ? "disk" : state->lock);
     struct atl_bin replaced = {0};
     if (in_place == NULL && state->unfinished_restore == NULL)
         ATL_TRY(announce_replaced(&worker, &replaced, err));
-    enum atl_code code =
-        compute_ct_journal_write(&worker, "disk", build_first_journal(&worker, foreign), err);
+    enum atl_code code = compute_ct_journal_write(&worker, journal, err);
     const struct compute_ct_doc old = worker.doc;
     if (code == ATL_OK)
         code = restores ? refill_volumes(&worker, old.now, in_place, err)
                         : compute_ct_fill_from_template(&worker, err);
     if (code == ATL_OK) {
-        compute_ct_doc_set_lock(&worker.doc, "disk");
-        worker.doc.now->journal = build_last_journal(&worker, &old, foreign);
+        journal->next_lock = NULL;
+        compute_ct_note_orphaned_snapshots(&old, &worker.doc, journal);
+        compute_ct_journal_set(&worker, journal);
         code = commit_files(&worker, err);
         compute_crash_at_step(task, "ct-restore-committed");
     }
@@ -359,7 +313,7 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
     if (code == ATL_OK)
         compute_bin_collect(&worker.guest, &replaced);
     if (code == ATL_OK && worker.spec->create->lock != NULL && compute_ct_doc_lock(&worker.doc) == NULL)
-        code = compute_ct_journal_write(&worker, worker.spec->create->lock, NULL, err);
+        code = compute_ct_write_lock(&worker, worker.spec->create->lock, err);
     return code == ATL_OK ? compute_ct_finish_create(&worker, err) : code;
 }
 

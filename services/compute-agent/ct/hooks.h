@@ -25,7 +25,6 @@ struct compute_ct_hooks {
     void (*start_restore)(struct compute_ct_module *module, struct atl_request *request,
                           const Atoll__Lxc__V1__CreateRequest *create);
     compute_ct_worker_fn *restore_new;
-    const struct compute_ct_step *backup_steps; /* more steps of the journal; the last has no name */
 };
 
 extern struct compute_ct_hooks compute_ct_hooks;

@@ -1,10 +1,10 @@
 /*
  * Operations on a container's volumes that take several steps, for task workers.
  *
- * Before its first step, an operation writes a lock and a `journal` line into the container's file. The line
- * holds the name of a step below and its arguments, separated by spaces. The step needs nothing else, and can
- * be repeated. If the worker dies, the task "vzrepair" runs the step, which completes or undoes the operation
- * and unlocks the container. The steps of snapshots and templates settle an operation of operation/frame.h.
+ * Before its first step, an operation writes a lock and its journal into the container's file. The journal
+ * names a row of the table of operations, whose `settle` needs nothing else and can be repeated. If the
+ * worker dies, the task "vzrepair" runs that function, which completes or undoes the operation and unlocks
+ * the container.
  */
 #ifndef COMPUTE_CT_JOURNAL_H
 #define COMPUTE_CT_JOURNAL_H
@@ -17,51 +17,45 @@
 ATL_MUST_CHECK enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task,
                                                   struct atl_error *err);
 
-/* Writes the file with a lock and a journal line, or, with two NULLs, without them. */
-ATL_MUST_CHECK enum atl_code compute_ct_journal_write(struct compute_ct_task *worker, const char *lock,
-                                                      const char *journal, struct atl_error *err);
+/* Sets the journal and its lock in the file in memory. NULL removes both. */
+void compute_ct_journal_set(struct compute_ct_task *worker, const Atoll__Guest__V1__Journal *journal);
+/* The same, and then writes the file. */
+ATL_MUST_CHECK enum atl_code compute_ct_journal_write(struct compute_ct_task *worker,
+                                                      const Atoll__Guest__V1__Journal *journal,
+                                                      struct atl_error *err);
+/* Writes the file with this lock, which may be NULL, and without a journal. */
+ATL_MUST_CHECK enum atl_code compute_ct_write_lock(struct compute_ct_task *worker, const char *lock,
+                                                   struct atl_error *err);
 
-/* Reads the file again and runs the step of its journal, if it has one. */
+/* Reads the file again and settles the operation of its journal, if it has one. */
 ATL_MUST_CHECK enum atl_code compute_ct_journal_run(struct compute_ct_task *worker, struct atl_error *err);
 /* The same after a failure, which remains the result of the task. */
 void compute_ct_journal_undo(struct compute_ct_task *worker);
 
-/* Returns the step "undo-copy", with the volumes that it must keep although the file does not name them. */
-ATL_MUST_CHECK enum atl_code compute_ct_describe_undo(struct compute_ct_task *worker,
-                                                      const char **ret_journal, struct atl_error *err);
+/*
+ * Returns a journal of compute_ct_copy_operation. `others` has the volumes with the container's id; the
+ * journal keeps those of them that the file does not name.
+ */
+Atoll__Guest__V1__Journal *compute_ct_new_copy_journal(struct compute_ct_task *worker, char *const *others,
+                                                       size_t count);
 
 struct compute_ct_op {
     struct compute_op op; /* must be the first member */
-    const char *journal;  /* the line that the lock gets */
     bool thaws;           /* false if the user had frozen the container before */
     atl_ns frozen_at;     /* 0: this worker has not frozen it */
 };
 
-/* The caller adds the request. journal: NULL for a repair. */
-struct compute_ct_op compute_ct_op(struct compute_ct_task *worker, const struct compute_operation *operation,
-                                   const char *journal);
+/* The caller adds the request. */
+struct compute_ct_op compute_ct_op(struct compute_ct_task *worker, const struct compute_operation *operation);
 
 extern const struct compute_snapshot_hooks compute_ct_snapshot_hooks;
 extern const struct compute_volume_hooks compute_ct_volume_hooks;
 
-/* The steps. words: the arguments, NULL-terminated. */
-typedef enum atl_code compute_ct_step_fn(struct compute_ct_task *worker, char *const *words,
-                                         struct atl_error *err);
-
-struct compute_ct_step {
-    const char *name;
-    size_t words; /* at least */
-    compute_ct_step_fn *fn;
-};
-compute_ct_step_fn compute_ct_step_undo_snapshot;   /* undo-snapshot NAME thaw|keep */
-compute_ct_step_fn compute_ct_step_delete_snapshot; /* delete-snapshot NAME force|strict */
-compute_ct_step_fn compute_ct_step_roll_back;       /* rollback NAME */
-compute_ct_step_fn compute_ct_step_template;        /* template */
-compute_ct_step_fn compute_ct_step_undo_copy;       /* undo-copy KEEP...: see compute_cleanup_keeps() */
-compute_ct_step_fn compute_ct_step_stay_locked;     /* stay-locked LOCK KEEP...: the same, but sets LOCK */
-compute_ct_step_fn compute_ct_step_free;            /* free VOLUME */
-compute_ct_step_fn compute_ct_step_resize;          /* resize SLOT BYTES */
-compute_ct_step_fn compute_ct_step_give;            /* give SLOT TARGET_VMID TARGET_SLOT NEW_VOLUME */
+/* The rows of the table of operations that only containers have. */
+extern const struct compute_operation
+    compute_ct_copy_operation; /* frees the volumes that the file does not name */
+extern const struct compute_operation compute_ct_free_operation; /* frees the source of a move */
+extern const struct compute_operation compute_ct_resize_operation, compute_ct_give_operation;
 
 enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *err);
 enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, struct atl_error *err);

@@ -7,6 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "core/ct/slots.h"
+#include "core/guest/journal.h"
 #include "ct/creations.h"
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
@@ -217,17 +218,18 @@ static enum compute_finding find_unfinished_operation(void *self, const struct c
     if (survey->kind != &compute_ct_kind || compute_guest_lock_is(survey->lock, "create"))
         return COMPUTE_FOUND_NOTHING;
     const struct atl_task_info *killed = find_killed_operation(survey);
-    const bool has_journal = survey->lock != NULL &&
-                             compute_ct_load_doc(self, survey->vmid, survey->arena, &doc, NULL) == ATL_OK &&
-                             doc.now->journal != NULL;
-    if (killed == NULL && !has_journal)
+    const Atoll__Guest__V1__Journal *journal =
+        survey->lock != NULL && compute_ct_load_doc(self, survey->vmid, survey->arena, &doc, NULL) == ATL_OK
+            ? compute_journal_read(doc.now->journal, survey->lock, survey->arena)
+            : NULL;
+    if (killed == NULL && journal == NULL)
         return COMPUTE_FOUND_NOTHING;
-    const bool has_arrived =
-        atl_revision_equal(survey->locked_since, survey->file->revision) && survey->task_count == 0;
-    if (killed == NULL && (survey->has_active_task || (survey->rested < ATL_SECOND && !has_arrived)))
+    if (killed == NULL &&
+        (survey->has_active_task ||
+         (strcmp(journal->node, survey->compute->options.node) == 0 && survey->rested < ATL_SECOND)))
         return COMPUTE_FOUND_LIVING;
     *ret_repair =
-        (struct compute_repair){.operation = survey->lock ?: killed->parts.type,
+        (struct compute_repair){.operation = journal != NULL ? journal->name : killed->parts.type,
                                 .origin = killed != NULL ? killed->upid : compute_survey_revision(survey),
                                 .type = "vzrepair",
                                 .spec = &compute_ct_task_spec_new(self, survey->vmid, survey->arena)->base};

@@ -1,6 +1,8 @@
 /* Reads, locks and unlocks a container's file for operation/frame.h; see journal.h. */
+#include "atoll/guest/v1/journal.msg.h"
 #include "core/ct/slots.h"
 #include "ct/journal.h"
+#include "guest/cleanup.h"
 #include "operation/rollback.h"
 #include "pure/number.h"
 #include "pure/volid.h"
@@ -27,17 +29,29 @@ static enum atl_code begin_operation(struct compute_op *op, struct atl_error *er
     return compute_guest_check_unlocked(&compute_ct_kind, lock_of(op), err);
 }
 
+/* A move and the copies of a rollback need only the removal of their new volumes, so they share one journal.
+ */
 static enum atl_code lock_guest(struct compute_op *op, struct atl_error *err)
 {
-    const char *journal = ((struct compute_ct_op *)op)->journal;
-    if (op->operation == &compute_keep_state_operation)
-        ATL_TRY(compute_ct_describe_undo(op->worker, &journal, err));
-    return compute_ct_journal_write(op->worker, op->operation->lock, journal, err);
+    Atoll__Guest__V1__Journal *journal = compute_op_new_journal(op->guest, op->operation);
+    if (op->operation == &compute_keep_state_operation || op->operation == &compute_move_operation) {
+        const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
+        size_t count = 0;
+        ATL_TRY(compute_guest_list_volumes(op->guest, &list, err));
+        char *const *others = compute_cleanup_keep_list(list, op->guest->arena, &count);
+        journal = compute_ct_new_copy_journal(op->worker, others, count);
+        pb_guest_journal_set_lock(journal, op->operation->lock);
+    }
+    pb_guest_journal_set_snapname(journal, op->snapname);
+    pb_guest_journal_set_force(journal, op->force);
+    if (((struct compute_ct_op *)op)->thaws)
+        pb_guest_journal_set_afterwards(journal, ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__THAW);
+    return compute_ct_journal_write(op->worker, journal, err);
 }
 
 static enum atl_code unlock_guest(struct compute_op *op, struct atl_error *err)
 {
-    return lock_of(op) != NULL ? compute_ct_journal_write(op->worker, NULL, NULL, err) : ATL_OK;
+    return lock_of(op) != NULL ? compute_ct_write_lock(op->worker, NULL, err) : ATL_OK;
 }
 
 static struct compute_snapshots snapshots_of(struct compute_op *op)
@@ -67,8 +81,7 @@ static struct compute_op_volume *list_volumes(struct compute_op *op, const char 
     return volumes;
 }
 
-struct compute_ct_op compute_ct_op(struct compute_ct_task *worker, const struct compute_operation *operation,
-                                   const char *journal)
+struct compute_ct_op compute_ct_op(struct compute_ct_task *worker, const struct compute_operation *operation)
 {
     static const struct compute_op_kind kind = {.read = read_file,
                                                 .write = write_file,
@@ -81,10 +94,6 @@ struct compute_ct_op compute_ct_op(struct compute_ct_task *worker, const struct 
                                                 .snapshot_hooks = &compute_ct_snapshot_hooks,
                                                 .volume_hooks = &compute_ct_volume_hooks,
                                                 .repair_command = "atoll ct repair"};
-    return (struct compute_ct_op){.op = {.operation = operation,
-                                         .kind = &kind,
-                                         .guest = &worker->guest,
-                                         .worker = worker,
-                                         .is_repair = journal == NULL},
-                                  .journal = journal};
+    return (struct compute_ct_op){
+        .op = {.operation = operation, .kind = &kind, .guest = &worker->guest, .worker = worker}};
 }

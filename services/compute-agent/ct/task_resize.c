@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/guest/v1/journal.msg.h"
 #include "core/ct/volume.h"
 #include "ct/journal.h"
 #include "guest/crash.h"
@@ -102,7 +103,7 @@ static enum atl_code grow_and_unlock(struct compute_resize *resize, struct atl_e
     compute_crash_at_step(worker->task, "ct-resize-grown");
     if (code == ATL_OK)
         *op->size = compute_ct_size_text(resize->size_bytes, &worker->arena);
-    const enum atl_code written = compute_ct_journal_write(worker, NULL, NULL, code == ATL_OK ? err : NULL);
+    const enum atl_code written = compute_ct_write_lock(worker, NULL, code == ATL_OK ? err : NULL);
     return code == ATL_OK ? written : code;
 }
 
@@ -130,9 +131,10 @@ static enum atl_code write_journal(struct compute_resize *resize, struct atl_err
     const struct resize_op *op = (struct resize_op *)resize;
     if (op->is_large_enough)
         return ATL_OK;
-    const char *journal =
-        atl_arena_format(&op->worker->arena, "resize %s %" PRIu64, op->slot, resize->size_bytes);
-    ATL_TRY(compute_ct_journal_write(op->worker, "disk", journal, err));
+    Atoll__Guest__V1__Journal *journal = compute_op_new_journal(resize->guest, &compute_ct_resize_operation);
+    pb_guest_journal_set_disk(journal, op->slot);
+    pb_guest_journal_set_size_bytes(journal, resize->size_bytes);
+    ATL_TRY(compute_ct_journal_write(op->worker, journal, err));
     compute_crash_at_step(op->worker->task, "ct-resize-locked");
     return ATL_OK;
 }
@@ -145,12 +147,14 @@ static struct resize_op resize_op_of(struct compute_ct_task *worker, const char 
         .resize = {.hooks = &hooks, .guest = &worker->guest}, .worker = worker, .slot = slot};
 }
 
-enum atl_code compute_ct_step_resize(struct compute_ct_task *worker, char *const *words,
-                                     struct atl_error *err)
+static enum atl_code complete_resize(struct compute_op *op, struct atl_error *err)
 {
-    struct resize_op op = resize_op_of(worker, words[0]);
-    return compute_resize_complete(&op.resize, strtoull(words[1], NULL, 10), err);
+    struct resize_op resize = resize_op_of(op->worker, op->disk);
+    return compute_resize_complete(&resize.resize, op->journal->size_bytes, err);
 }
+
+const struct compute_operation compute_ct_resize_operation = {
+    .name = "resize", .lock = "disk", .settle = complete_resize, .unlocks_itself = true};
 
 enum atl_code compute_ct_task_resize(struct atl_task *task, struct atl_error *err)
 {

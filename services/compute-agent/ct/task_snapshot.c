@@ -165,7 +165,7 @@ const struct compute_snapshot_hooks compute_ct_snapshot_hooks = {.check = check_
                                                                  .discard_copies = undo_copies,
                                                                  .unlocks_after_failure = true};
 
-/* --- the tasks, each with the step that repairs it --- */
+/* --- the tasks --- */
 
 enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *err)
 {
@@ -173,9 +173,7 @@ enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *
     ATL_TRY(compute_ct_task_open(&worker, task, err));
     const char *name = worker.spec->snapname;
     const bool thaws = !compute_ct_is_frozen(&worker.host, worker.vmid);
-    struct compute_ct_op ct =
-        compute_ct_op(&worker, &compute_snapshot_operation,
-                      atl_arena_format(&worker.arena, "undo-snapshot %s %s", name, thaws ? "thaw" : "keep"));
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_snapshot_operation);
     ct.thaws = thaws;
     ct.op.snapname = name;
     ct.op.description = worker.spec->description;
@@ -183,36 +181,15 @@ enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *
     return compute_op_run(&ct.op, err);
 }
 
-enum atl_code compute_ct_step_undo_snapshot(struct compute_ct_task *worker, char *const *words,
-                                            struct atl_error *err)
-{
-    struct compute_ct_op ct = compute_ct_op(worker, &compute_snapshot_operation, NULL);
-    ct.op.snapname = words[0];
-    ct.thaws = strcmp(words[1], "thaw") == 0;
-    (void)release_container(&ct.op, NULL); /* also while the storage does not answer */
-    return compute_op_settle(&ct.op, err);
-}
-
 enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     ATL_TRY(compute_ct_task_open(&worker, task, err));
     const char *name = worker.spec->snapname;
-    struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation,
-                                            atl_arena_format(&worker.arena, "delete-snapshot %s %s", name,
-                                                             worker.spec->force ? "force" : "strict"));
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation);
     ct.op.snapname = name;
     ct.op.force = worker.spec->force;
     return compute_op_run(&ct.op, err);
-}
-
-enum atl_code compute_ct_step_delete_snapshot(struct compute_ct_task *worker, char *const *words,
-                                              struct atl_error *err)
-{
-    struct compute_ct_op ct = compute_ct_op(worker, &compute_delete_snapshot_operation, NULL);
-    ct.op.snapname = words[0];
-    ct.op.force = strcmp(words[1], "force") == 0;
-    return compute_op_settle(&ct.op, err);
 }
 
 enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error *err)
@@ -222,20 +199,10 @@ enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error 
     ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as, worker.spec->snapname, err));
     ATL_TRY(compute_ct_task_lock(&worker, err));
     ATL_TRY(compute_ct_read_config(&worker, err));
-    struct compute_ct_op ct =
-        compute_ct_op(&worker, &compute_rollback_operation,
-                      atl_arena_format(&worker.arena, "rollback %s", worker.spec->snapname));
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_rollback_operation);
     ct.op.snapname = worker.spec->snapname;
     ATL_TRY(compute_op_roll_back(&ct.op, worker.spec->for_good, err));
     return worker.spec->restart ? compute_ct_start_guest(&worker, err) : ATL_OK;
-}
-
-enum atl_code compute_ct_step_roll_back(struct compute_ct_task *worker, char *const *words,
-                                        struct atl_error *err)
-{
-    struct compute_ct_op ct = compute_ct_op(worker, &compute_rollback_operation, NULL);
-    ct.op.snapname = words[0];
-    return compute_op_settle(&ct.op, err);
 }
 
 /* --- the previews --- */
@@ -256,7 +223,7 @@ enum atl_code compute_ct_preview_delete_snapshot(struct atl_task *task, struct a
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     ATL_TRY(compute_ct_task_open(&worker, task, err));
-    struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation, "");
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation);
     ct.op.snapname = worker.spec->snapname;
     ct.op.force = worker.spec->force;
     return compute_op_preview_deletion(
@@ -267,7 +234,7 @@ enum atl_code compute_ct_preview_roll_back(struct atl_task *task, struct atl_err
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     ATL_TRY(compute_ct_task_open(&worker, task, err));
-    struct compute_ct_op ct = compute_ct_op(&worker, &compute_rollback_operation, "");
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_rollback_operation);
     ct.op.snapname = worker.spec->snapname;
     const struct compute_op_preview view = {.op = &ct.op,
                                             .table = &atl_msg_lxc_v1_Config,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/guest/v1/journal.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/slots.h"
 #include "core/ct/update.h"
@@ -39,72 +40,69 @@ enum atl_code compute_ct_task_template(struct atl_task *task, struct atl_error *
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     const enum atl_code code = compute_ct_task_open(&worker, task, err);
-    struct compute_ct_op ct = compute_ct_op(&worker, &compute_template_operation, "template");
+    struct compute_ct_op ct = compute_ct_op(&worker, &compute_template_operation);
     return code == ATL_OK ? compute_op_run(&ct.op, err) : code;
-}
-
-enum atl_code compute_ct_step_template(struct compute_ct_task *worker, char *const *words,
-                                       struct atl_error *err)
-{
-    struct compute_ct_op ct = compute_ct_op(worker, &compute_template_operation, NULL);
-    (void)words;
-    return compute_op_settle(&ct.op, err);
 }
 
 /* --- to another storage --- */
 
-enum atl_code compute_ct_describe_undo(struct compute_ct_task *worker, const char **ret_journal,
-                                       struct atl_error *err)
+Atoll__Guest__V1__Journal *compute_ct_new_copy_journal(struct compute_ct_task *worker, char *const *others,
+                                                       size_t count)
 {
-    const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
-    ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
-    size_t count = 0;
-    char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
-    const char *journal = "undo-copy";
-    for (char **kept = compute_cleanup_keep_list(list, &worker->arena, &(size_t){0}); *kept != NULL; kept++)
-        if (!compute_cleanup_keeps(named, count, *kept))
-            journal = atl_arena_format(&worker->arena, "%s %s", journal, *kept);
-    *ret_journal = journal;
-    return ATL_OK;
+    Atoll__Guest__V1__Journal *journal = compute_op_new_journal(&worker->guest, &compute_ct_copy_operation);
+    size_t named_count = 0;
+    size_t capacity = 0;
+    char *const *named = compute_ct_doc_volumes(&worker->doc, &named_count);
+    for (size_t i = 0; i < count; i++)
+        if (!compute_cleanup_keeps(named, named_count, others[i]))
+            pb_guest_journal_add_keep(journal, &worker->arena, &capacity, others[i]);
+    return journal;
 }
 
-static enum atl_code free_copies(struct compute_ct_task *worker, const char *lock, char *const *words,
-                                 struct atl_error *err)
+/* After a restore, the file has no snapshots, so nothing else could remove them from the volumes that it
+ * keeps. */
+static void remove_old_snapshots(struct compute_op *op)
 {
+    for (size_t i = 0; i < op->journal->n_old_snapshot; i++) {
+        const Atoll__Guest__V1__JournalSnapshot *old = op->journal->old_snapshot[i];
+        struct atl_error error = {0};
+        if (compute_guest_snapshot_volume(op->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, old->volume, old->name,
+                                          &error) == ATL_OK)
+            atl_task_log(op->guest->task, "'%s' no longer has the old snapshot '%s'", old->volume, old->name);
+        else
+            atl_task_warn(op->guest->task, "cannot remove the old snapshot '%s' of '%s': %s", old->name,
+                          old->volume, error.text);
+    }
+}
+
+static enum atl_code free_copies(struct compute_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
     size_t count = 0;
-    size_t listed = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
-    while (words[listed] != NULL)
-        listed++;
-    char **keep = atl_arena_array(&worker->arena, char *, count + listed + 1);
+    char **keep = atl_arena_array(&worker->arena, char *, count + op->journal->n_keep + 1);
     memcpy(keep, named, count * sizeof *keep);
-    memcpy(keep + count, words, listed * sizeof *keep);
+    for (size_t i = 0; i < op->journal->n_keep; i++)
+        keep[count++] = op->journal->keep[i];
     worker->guest.keep = keep;
-    worker->guest.keep_count = count + listed;
+    worker->guest.keep_count = count;
     bool complete = false;
     ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    remove_old_snapshots(op);
     ATL_TRY(compute_guest_free_unreferenced(&worker->guest, &complete, err));
     if (!complete)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the copy of the volume cannot be removed yet");
-    return compute_ct_journal_write(worker, lock, NULL, err);
+    return compute_ct_write_lock(worker, op->journal->next_lock, err);
 }
 
-enum atl_code compute_ct_step_undo_copy(struct compute_ct_task *worker, char *const *words,
-                                        struct atl_error *err)
-{
-    return free_copies(worker, NULL, words, err);
-}
-
-enum atl_code compute_ct_step_stay_locked(struct compute_ct_task *worker, char *const *words,
-                                          struct atl_error *err)
-{
-    return free_copies(worker, words[0], words + 1, err);
-}
+const struct compute_operation compute_ct_copy_operation = {
+    .name = "copy", .lock = "disk", .settle = free_copies, .unlocks_itself = true};
 
 /* The volume is listed as unused until it is gone. */
-enum atl_code compute_ct_step_free(struct compute_ct_task *worker, char *const *words, struct atl_error *err)
+static enum atl_code free_source(struct compute_op *op, struct atl_error *err)
 {
-    const char *volume = words[0];
+    struct compute_ct_task *worker = op->worker;
+    const char *volume = op->journal->volume;
     Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     bool is_gone = compute_guest_free_volumes(&worker->guest, &volume, 1);
     compute_crash_at_step(worker->task, "ct-move-freed");
@@ -114,15 +112,17 @@ enum atl_code compute_ct_step_free(struct compute_ct_task *worker, char *const *
             strcmp(config->unused[i]->value->volume, volume) != 0)
             config->unused[kept++] = config->unused[i];
     config->n_unused = kept;
-    return compute_ct_journal_write(worker, NULL, NULL, err);
+    return compute_ct_write_lock(worker, NULL, err);
 }
+
+const struct compute_operation compute_ct_free_operation = {
+    .name = "free", .lock = "disk", .settle = free_source, .unlocks_itself = true};
 
 static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    ATL_TRY(compute_ct_check_move(&worker->doc, NULL, worker->spec->move_volume,
-                                  compute_ct_task_is_running(worker, worker->vmid), err));
-    return compute_ct_describe_undo(worker, &((struct compute_ct_op *)op)->journal, err);
+    return compute_ct_check_move(&worker->doc, NULL, worker->spec->move_volume,
+                                 compute_ct_task_is_running(worker, worker->vmid), err);
 }
 
 static enum atl_code copy_volume(struct compute_op *op, Atoll__Storage__V1__CopyVolumeRequest *request,
@@ -182,8 +182,10 @@ static enum atl_code commit_move(struct compute_op *op, const char *volid, struc
     if (!compute_ct_add_unused(worker->doc.now->config, old, &worker->arena))
         return atl_fail(err, ATL_E_LIMIT, NULL, "all slots from unused0 to unused255 are occupied");
     if (!worker->spec->move_volume->delete_)
-        return compute_ct_journal_write(worker, NULL, NULL, err);
-    return compute_ct_journal_write(worker, "disk", atl_arena_format(&worker->arena, "free %s", old), err);
+        return compute_ct_write_lock(worker, NULL, err);
+    Atoll__Guest__V1__Journal *journal = compute_op_new_journal(op->guest, &compute_ct_free_operation);
+    pb_guest_journal_set_volume(journal, old);
+    return compute_ct_journal_write(worker, journal, err);
 }
 
 /* The journal says whether the copy or the source is freed. */
@@ -204,7 +206,7 @@ const struct compute_volume_hooks compute_ct_volume_hooks = {.check_template = c
 static enum atl_code move_to_storage(struct compute_ct_task *worker, struct atl_error *err)
 {
     const Atoll__Lxc__V1__MoveVolumeRequest *move = worker->spec->move_volume;
-    struct compute_ct_op ct = compute_ct_op(worker, &compute_move_operation, "undo-copy");
+    struct compute_ct_op ct = compute_ct_op(worker, &compute_move_operation);
     ct.op.disk = move->volume;
     ct.op.storage = move->storage;
     ct.op.limit_kib_s = compute_ct_bandwidth_limit(move->bwlimit);
@@ -223,7 +225,7 @@ static enum atl_code open_target(struct compute_ct_task *worker, uint32_t vmid,
 
 /* Writes both files in one transaction. With a journal, both are locked. */
 static enum atl_code write_both(struct compute_ct_task *worker, struct compute_ct_task *target,
-                                const char *journal, struct atl_error *err)
+                                const Atoll__Guest__V1__Journal *journal, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_BUF_AT_EXIT struct atl_buf target_text = {0};
@@ -231,9 +233,7 @@ static enum atl_code write_both(struct compute_ct_task *worker, struct compute_c
     /* A user may have unlocked the target, and another operation locked it. */
     if (lock == NULL || (compute_guest_lock_is(lock, "disk") && target->doc.now->journal == NULL))
         compute_ct_doc_set_lock(&target->doc, journal != NULL ? "disk" : NULL);
-    compute_ct_doc_set_lock(&worker->doc, journal != NULL ? "disk" : NULL);
-    if (journal != NULL)
-        worker->doc.now->journal = atl_arena_strdup(&worker->arena, journal);
+    compute_ct_journal_set(worker, journal);
     compute_ct_doc_write(&worker->doc, &text);
     compute_ct_doc_write(&target->doc, &target_text);
     return compute_guest_write_both(&worker->guest, &text, &target->guest, &target_text, err);
@@ -248,22 +248,26 @@ static enum atl_code rename_volume(struct compute_ct_task *worker, const char *s
                        : atl_fail(err, ATL_E_STATE, NULL, "the container has no %s", slot);
 }
 
-enum atl_code compute_ct_step_give(struct compute_ct_task *worker, char *const *words, struct atl_error *err)
+static enum atl_code give_volume(struct compute_op *op, struct atl_error *err)
 {
+    struct compute_ct_task *worker = op->worker;
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task target = {.lock_fd = -1};
-    const char *volume = words[3];
-    ATL_TRY(open_target(worker, (uint32_t)strtoul(words[1], NULL, 10), &target, err));
-    enum atl_code renamed = rename_volume(worker, words[0], target.vmid, &volume, err);
+    const char *volume = op->journal->volume;
+    ATL_TRY(open_target(worker, op->journal->target_vmid, &target, err));
+    enum atl_code renamed = rename_volume(worker, op->disk, target.vmid, &volume, err);
     bool is_refused = renamed == ATL_E_EXISTS || renamed == ATL_E_INVALID;
     if (renamed != ATL_OK && !is_refused)
         return renamed; /* the volume may have its new name */
     compute_crash_at_step(worker->task, "ct-give-renamed");
     if (!is_refused)
-        compute_ct_give_volume(&worker->doc, words[0], &target.doc, words[2], volume,
+        compute_ct_give_volume(&worker->doc, op->disk, &target.doc, op->journal->target_disk, volume,
                                compute_ct_task_is_running(worker, target.vmid));
     ATL_TRY(write_both(worker, &target, NULL, err));
     return renamed;
 }
+
+const struct compute_operation compute_ct_give_operation = {
+    .name = "give", .lock = "disk", .settle = give_volume, .unlocks_itself = true};
 
 static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_error *err)
 {
@@ -275,11 +279,12 @@ static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_
                                   compute_ct_task_is_running(worker, worker->vmid), err));
     ATL_TRY(rename_volume(worker, move->volume, target.vmid, &volume, err));
     atl_task_log(worker->task, "%s becomes '%s' of CT %" PRIu32, move->volume, volume, target.vmid);
-    const char *name = move->target_volume ?: move->volume;
-    return write_both(worker, &target,
-                      atl_arena_format(&worker->arena, "give %s %" PRIu32 " %s %s", move->volume, target.vmid,
-                                       name, volume),
-                      err);
+    Atoll__Guest__V1__Journal *journal = compute_op_new_journal(&worker->guest, &compute_ct_give_operation);
+    journal->disk = move->volume;
+    journal->target_disk = move->target_volume ?: move->volume;
+    pb_guest_journal_set_target_vmid(journal, target.vmid);
+    pb_guest_journal_set_volume(journal, volume);
+    return write_both(worker, &target, journal, err);
 }
 
 enum atl_code compute_ct_task_move_volume(struct atl_task *task, struct atl_error *err)

@@ -153,7 +153,7 @@ static enum atl_code unlock_container(struct compute_ct_task *worker, struct atl
     ATL_TRY(compute_ct_mark_mounted(&worker->host, worker->vmid, false, err));
     if (!compute_guest_lock_is(compute_ct_doc_lock(&worker->doc), "mounted"))
         return ATL_OK;
-    return compute_ct_journal_write(worker, NULL, NULL, err);
+    return compute_ct_write_lock(worker, NULL, err);
 }
 
 static enum atl_code unmount_container(struct compute_ct_task *worker, const Atoll__Local__V1__Work *work,
@@ -237,7 +237,7 @@ static enum atl_code mount_container(struct compute_ct_task *worker, const Atoll
         return atl_fail(err, ATL_E_STATE, NULL, "a template cannot be mounted; mount a clone of it");
     ATL_TRY(compute_local_claim_volumes(worker, err));
     ATL_TRY(visit_caller(work, check_place, &place, err));
-    ATL_TRY(compute_ct_journal_write(worker, "mounted", NULL, err));
+    ATL_TRY(compute_ct_write_lock(worker, "mounted", err));
     enum atl_code code = mount_volumes(worker, work, place, err);
     if (code == ATL_OK) {
         atl_task_log(worker->task, "mounted CT %" PRIu32 " in '%s'", worker->vmid, place.root);

@@ -1,6 +1,7 @@
 /* Runs and settles an operation; see frame.h. */
 #include "operation/frame.h"
 
+#include "atoll/guest/v1/journal.msg.h"
 #include "guest/crash.h"
 #include "io/wait.h"
 #include "pure/volid.h"
@@ -95,4 +96,31 @@ enum atl_code compute_op_run_checked(struct compute_op *op, struct atl_error *er
         code = op->operation->work(op, err);
     compute_op_crash_at(op, "worked");
     return code == ATL_OK ? compute_op_settle(op, err) : compute_op_undo(op, code);
+}
+
+Atoll__Guest__V1__Journal *compute_op_new_journal(const struct compute_guest_task *guest,
+                                                  const struct compute_operation *operation)
+{
+    Atoll__Guest__V1__Journal *journal = pb_guest_journal_new(guest->arena);
+    journal->name = atl_arena_format(guest->arena, "%s-%s", guest->kind->ha_type, operation->name);
+    pb_guest_journal_set_lock(journal, operation->lock);
+    pb_guest_journal_set_node(journal, guest->node);
+    pb_guest_journal_set_upid(journal, atl_task_upid(guest->task));
+    return journal;
+}
+
+enum atl_code compute_op_repair(struct compute_op *op, const Atoll__Guest__V1__Journal *journal,
+                                struct atl_error *err)
+{
+    op->operation = compute_find_operation(journal->name);
+    if (op->operation == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "this version cannot repair '%s'", journal->name);
+    op->is_repair = true;
+    op->journal = journal;
+    op->snapname = journal->snapname;
+    op->disk = journal->disk;
+    op->force = journal->force;
+    if (op->operation->release != NULL)
+        (void)op->operation->release(op, NULL); /* settle repeats it */
+    return op->operation->unlocks_itself ? op->operation->settle(op, err) : compute_op_settle(op, err);
 }

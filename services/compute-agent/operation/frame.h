@@ -5,12 +5,13 @@
  * completes or undoes the work, and unlocks. The locked file has a line `journal`. If the worker or its node
  * dies, another task builds the same operation from that line and only settles.
  *
- * VMs and containers differ in their files and in the format of that line. vm/volumes/operation.h and
- * ct/journal.h each provide a compute_op_kind.
+ * operations.c has the table of all operations. VMs and containers differ in their files, so
+ * vm/volumes/operation.h and ct/journal.h each provide a compute_op_kind.
  */
 #ifndef COMPUTE_OPERATION_FRAME_H
 #define COMPUTE_OPERATION_FRAME_H
 
+#include "core/guest/journal.h"
 #include "guest/task_volumes.h"
 
 struct compute_op;
@@ -19,10 +20,12 @@ typedef enum atl_code compute_op_step_fn(struct compute_op *op, struct atl_error
 struct compute_operation {
     const char *name; /* "snapshot"; its crash points begin with "vm-snapshot-" or "ct-snapshot-" */
     const char *lock;
-    compute_op_step_fn *check;  /* may change the file, which is then written */
-    compute_op_step_fn *work;   /* NULL: settle does the work */
-    compute_op_step_fn *settle; /* must be idempotent */
-    bool creates_volumes;       /* new volumes that the file does not name in the end are freed */
+    compute_op_step_fn *check;   /* may change the file, which is then written */
+    compute_op_step_fn *work;    /* NULL: settle does the work */
+    compute_op_step_fn *settle;  /* must be idempotent */
+    compute_op_step_fn *release; /* lets the guest go on before a repair needs the storage; may be NULL */
+    bool unlocks_itself;         /* settle also reads and unlocks the file, and waits for no service */
+    bool creates_volumes;        /* new volumes that the file does not name in the end are freed */
 };
 
 struct compute_op_volume {
@@ -53,8 +56,9 @@ struct compute_op {
     const struct compute_operation *operation;
     const struct compute_op_kind *kind;
     struct compute_guest_task *guest;
-    void *worker;   /* struct compute_vm_task or struct compute_ct_task */
-    bool is_repair; /* another worker began the operation */
+    void *worker;                             /* struct compute_vm_task or struct compute_ct_task */
+    bool is_repair;                           /* another worker began the operation */
+    const Atoll__Guest__V1__Journal *journal; /* set by compute_op_repair() */
     /* The request. A repair has only snapname, disk and force. */
     const char *snapname, *description, *display_name, *disk;
     bool force;
@@ -75,6 +79,18 @@ ATL_MUST_CHECK enum atl_code compute_op_run_checked(struct compute_op *op, struc
 ATL_MUST_CHECK enum atl_code compute_op_undo(struct compute_op *op, enum atl_code code);
 /* The last step of compute_op_run(), and all of a repair. It waits for a service that is restarting. */
 ATL_MUST_CHECK enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err);
+
+/* Completes or undoes the operation of the guest's journal. Errors: ATL_E_STATE the table lacks the
+ * operation. */
+ATL_MUST_CHECK enum atl_code compute_op_repair(struct compute_op *op,
+                                               const Atoll__Guest__V1__Journal *journal,
+                                               struct atl_error *err);
+/* Returns a journal that names the task, and this operation with the kind of the guest. It lives in the
+ * guest's arena. */
+Atoll__Guest__V1__Journal *compute_op_new_journal(const struct compute_guest_task *guest,
+                                                  const struct compute_operation *operation);
+/* Returns the row of the table for the name in a journal, or NULL. */
+const struct compute_operation *compute_find_operation(const char *name);
 
 /* Returns the name with the kind of the guest: "vm-snapshot". */
 const char *compute_op_name(const struct compute_op *op);

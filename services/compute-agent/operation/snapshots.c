@@ -123,6 +123,14 @@ static enum atl_code snapshot_volumes(struct compute_op *op, enum compute_volume
     return ATL_OK;
 }
 
+/* Thaws the guest, so that it does not wait for its file or its storage, unless its volumes must be settled
+ * first. */
+static enum atl_code thaw_early(struct compute_op *op, struct atl_error *err)
+{
+    const struct compute_snapshot_hooks *hooks = op->kind->snapshot_hooks;
+    return hooks->settle_volumes == NULL ? hooks->thaw(op, err) : ATL_OK;
+}
+
 static enum atl_code snapshot_while_frozen(struct compute_op *op, struct atl_error *err)
 {
     const struct compute_snapshot_hooks *hooks = op->kind->snapshot_hooks;
@@ -132,8 +140,7 @@ static enum atl_code snapshot_while_frozen(struct compute_op *op, struct atl_err
         code = snapshot_volumes(op, COMPUTE_VOLUME_SNAPSHOT, err);
     if (code == ATL_OK)
         return hooks->thaw(op, err);
-    if (hooks->settle_volumes == NULL) /* the guest must not wait until the file can be read again */
-        (void)hooks->thaw(op, NULL);   /* settle repeats it */
+    (void)thaw_early(op, NULL); /* settle repeats it */
     return code;
 }
 
@@ -172,6 +179,7 @@ const struct compute_operation compute_snapshot_operation = {.name = "snapshot",
                                                              .check = check_snapshot,
                                                              .work = take_snapshot,
                                                              .settle = settle_snapshot,
+                                                             .release = thaw_early,
                                                              .creates_volumes = true};
 
 /* --- roll back --- */

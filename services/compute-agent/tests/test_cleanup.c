@@ -1,7 +1,9 @@
 /* Clean-up after an interrupted creation: volumes to keep, and retries. */
 #include "atl_test.h"
 
+#include "atoll/guest/v1/journal.msg.h"
 #include "core/guest/cleanup.h"
+#include "core/guest/journal.h"
 #include "core/guest/repairs.h"
 
 static void preexisting_volumes_are_kept(void **state)
@@ -75,6 +77,47 @@ static void a_repair_that_has_succeeded_runs_again_only_for_a_new_case(void **st
     assert_true(look(&guest, "snapshot", "second", 2));
 }
 
+/* Reads a line, and then reads the present form of its journal again. */
+static const Atoll__Guest__V1__Journal *read_twice(const char *line, struct atl_arena *arena)
+{
+    const Atoll__Guest__V1__Journal *journal = compute_journal_read(line, "disk", arena);
+    assert_non_null(journal);
+    assert_null(compute_journal_read(compute_journal_write(journal, arena), "backup", arena));
+    return compute_journal_read(compute_journal_write(journal, arena), "disk", arena);
+}
+
+static void the_stored_journal_of_a_container_keeps_its_meaning(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Guest__V1__Journal *journal = read_twice("end-restore 1 old a:one b:foreign far:", &arena);
+    assert_string_equal(journal->name, "ct-copy");
+    assert_true(journal->n_old_snapshot == 1 && journal->n_keep == 2 && journal->next_lock == NULL);
+    assert_string_equal(journal->old_snapshot[0]->volume, "a:one");
+    assert_string_equal(journal->keep[1], "far:");
+    assert_string_equal(read_twice("stay-locked mounted a:one", &arena)->next_lock, "mounted");
+    assert_int_equal(read_twice("undo-copy", &arena)->n_keep, 0);
+
+    journal = read_twice("give mp0 102 mp3 a:vm-102-disk-1", &arena);
+    assert_string_equal(atl_arena_format(&arena, "%s %" PRIu32 " %s %s", journal->disk, journal->target_vmid,
+                                         journal->target_disk, journal->volume),
+                        "mp0 102 mp3 a:vm-102-disk-1");
+    journal = read_twice("end-backup - start", &arena);
+    assert_true(journal->snapname == NULL &&
+                journal->afterwards == ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__START);
+    assert_int_equal(read_twice("undo-snapshot one thaw", &arena)->afterwards,
+                     ATOLL__GUEST__V1__JOURNAL__AFTERWARDS__THAW);
+    assert_true(read_twice("delete-snapshot one force", &arena)->force);
+    assert_true(read_twice("resize rootfs 8589934592", &arena)->size_bytes == UINT64_C(8) << 30);
+    assert_memory_equal(read_twice("undo-restore 613a20310a", &arena)->previous.data, "a: 1\n", 5);
+    assert_string_equal(read_twice("undo-restore - 613a62", &arena)->backup, "a:b");
+
+    static const char *const damaged[] = {
+        "", "rollback", "give mp0 102", "undo-restore 6", "end-restore 2 old a:one", "wipe all"};
+    for (size_t i = 0; i < ATL_COUNT(damaged); i++)
+        assert_null(compute_journal_read(damaged[i], "disk", &arena));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -83,6 +126,7 @@ int main(void)
         cmocka_unit_test(a_failed_repair_is_repeated_for_ever_with_growing_pauses),
         cmocka_unit_test(a_guest_has_one_repair_at_a_time_and_none_starves),
         cmocka_unit_test(a_repair_that_has_succeeded_runs_again_only_for_a_new_case),
+        cmocka_unit_test(the_stored_journal_of_a_container_keeps_its_meaning),
     };
     return cmocka_run_group_tests_name("left", tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include "atoll/qemu/v1/work.pb-c.h"
 #include "atoll/storage/v1/import.pb-c.h"
 #include "atoll/storage/v1/volume.pb-c.h"
+#include "core/guest/journal.h"
 #include "core/hardware/catalog.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
@@ -35,7 +36,7 @@ struct compute_vm_task {
     struct compute_mirror_room *mirror_rooms; /* see vm/mirror_room.h */
     bool is_starting; /* or it checks a start; an absent USB device is then left out */
     bool is_stalled;  /* a thread still waits in the driver, which must therefore stay open */
-    const Atoll__Qemu__V1__Journal
+    const Atoll__Guest__V1__Journal
         *journal;                          /* replaces the notes while another node's operation is settled */
     const struct compute_backing *backing; /* for the start of a live restore */
 };

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/guest/v1/journal.msg.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
@@ -267,13 +268,12 @@ bool compute_ct_restore_keeps(const Atoll__Lxc__V1__Config *old, const Atoll__Lx
     return mp->has_backup ? !mp->backup : next == NULL || !next->backup || !atl_text_is(next->mp, mp->mp);
 }
 
-const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
-                                          size_t *ret_count)
+void compute_ct_note_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
+                                        Atoll__Guest__V1__Journal *journal)
 {
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    size_t capacity = 0;
     size_t kept_count = 0;
     char *const *kept = compute_ct_doc_volumes(doc, &kept_count);
-    *ret_count = 0;
     for (const struct atl_section *section = old->sections; section < old->sections + old->count; section++) {
         const Atoll__Lxc__V1__File *file = (const void *)section->message;
         if (!compute_snapshots_is_snapshot(section) || file->config == NULL)
@@ -282,11 +282,12 @@ const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, cons
              slot->name != NULL; slot++) {
             if (slot->repeated || !compute_cleanup_keeps(kept, kept_count, *slot->volume))
                 continue;
-            atl_buf_printf(&text, " %s %s", section->name, *slot->volume);
-            ++*ret_count;
+            Atoll__Guest__V1__JournalSnapshot *orphan = pb_guest_journal_snapshot_new(doc->arena);
+            pb_guest_journal_snapshot_set_name(orphan, section->name);
+            orphan->volume = *slot->volume;
+            pb_guest_journal_add_old_snapshot(journal, doc->arena, &capacity, orphan);
         }
     }
-    return atl_arena_strdup(doc->arena, text.length > 0 ? text.data : "");
 }
 
 /* Before Linux 6.5, overlayfs opens the files of its layers without a fanotify event. */

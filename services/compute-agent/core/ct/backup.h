@@ -4,6 +4,7 @@
 
 #include "atoll/lxc/v1/helper.pb-c.h"
 #include "core/ct/doc.h"
+#include "core/guest/journal.h"
 
 /* Returns the current settings without lock, snapshots and pending changes, in the document's arena. */
 char *compute_ct_current_config(const struct compute_ct_doc *doc);
@@ -52,9 +53,9 @@ char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, stru
 bool compute_ct_restore_keeps(const Atoll__Lxc__V1__Config *old, const Atoll__Lxc__V1__Config *restored,
                               const char *slot);
 
-/* Returns " SNAPSHOT VOLUME" for each snapshot of `old` on a volume that `doc` keeps, and their number. */
-const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
-                                          size_t *ret_count);
+/* Adds the snapshots of the old file that lie on volumes of the new one to the journal. */
+void compute_ct_note_orphaned_snapshots(const struct compute_ct_doc *old, const struct compute_ct_doc *doc,
+                                        Atoll__Guest__V1__Journal *journal);
 
 /* Returns why the container cannot run during its restore, or NULL. kernel: the release, such as "6.1.0-9".
  */

@@ -8,10 +8,10 @@
 #include "vm/volumes/operation.h"
 
 /* Returns the journal of the operation that holds the guest's lock, in the file's arena, or NULL. */
-Atoll__Qemu__V1__Journal *compute_vm_journal_read(const struct compute_file *file);
+Atoll__Guest__V1__Journal *compute_vm_journal_read(const struct compute_file *file);
 
 /* Sets the lock and the journal in worker->file. The caller writes the file. */
-void compute_vm_journal_begin(struct compute_vm_task *worker, const char *name, const char *lock);
+void compute_vm_journal_begin(struct compute_vm_task *worker, const struct compute_operation *operation);
 
 /*
  * Writes a note, adds it to the journal for other nodes, and writes the file. worker->file must have no other

@@ -18,7 +18,7 @@ enum atl_code compute_vm_write_note(struct compute_vm_task *worker, const char *
 
 const char *compute_vm_read_note(struct compute_vm_task *worker, const char *name)
 {
-    const Atoll__Qemu__V1__Journal *journal = worker->journal;
+    const Atoll__Guest__V1__Journal *journal = worker->journal;
     for (size_t i = 0; journal != NULL && i < journal->n_note; i++)
         if (strcmp(journal->note[i]->name, name) == 0)
             return journal->note[i]->text;
@@ -176,7 +176,7 @@ static enum atl_code lock_guest(struct compute_op *op, struct atl_error *err)
     if (op->operation->creates_volumes)
         ATL_TRY(compute_vm_note_volumes(worker, err));
     ATL_TRY(compute_vm_write_note(worker, "locked", "1", err));
-    compute_vm_journal_begin(worker, compute_op_name(op), op->operation->lock);
+    compute_vm_journal_begin(worker, op->operation);
     enum atl_code code = compute_vm_write_config(worker, err);
     compute_guest_release_lock(&worker->guest); /* other commands now fail at once */
     return code;

@@ -140,7 +140,7 @@ static enum atl_code add_reader(struct clone_op *op, struct atl_error *err)
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK)
         code = compute_vm_write_note(worker, "state", state == COMPUTE_RUNNING ? "running" : "paused", err);
-    compute_vm_journal_begin(worker, "vm-clone", "clone");
+    compute_vm_journal_begin(worker, compute_find_operation("vm-clone"));
     return code == ATL_OK ? compute_vm_write_config(worker, err) : code;
 }
 

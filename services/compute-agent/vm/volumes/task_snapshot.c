@@ -318,8 +318,9 @@ static enum atl_code settle_rollback(struct compute_vm_task *worker, struct atl_
     const enum atl_code code = compute_vm_read_config(worker, err);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
-    const Atoll__Qemu__V1__Journal *journal = compute_vm_journal_read(&worker->file);
-    const bool was_copying = journal != NULL && strcmp(journal->name, "vm-keepstate") == 0;
+    const Atoll__Guest__V1__Journal *journal = compute_vm_journal_read(&worker->file);
+    const bool was_copying =
+        journal != NULL && compute_find_operation(journal->name) == &compute_keep_state_operation;
     return compute_vm_operate(worker,
                               was_copying ? &compute_keep_state_operation : &compute_rollback_operation, err);
 }

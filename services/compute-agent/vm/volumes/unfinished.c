@@ -46,7 +46,7 @@ enum compute_finding compute_vm_plan_cleanup(const struct compute_survey *survey
 /* Settles the operation in the guest's journal: from its task's notes, or else from the journal alone. */
 static enum compute_finding plan_for_journal(struct compute_vm_module *qemu,
                                              const struct compute_survey *survey,
-                                             const Atoll__Qemu__V1__Journal *journal,
+                                             const Atoll__Guest__V1__Journal *journal,
                                              struct compute_repair *ret_repair)
 {
     struct atl_task_info task = {0};
@@ -152,7 +152,7 @@ static enum compute_finding find_vm_operation(void *self, const struct compute_s
     const bool is_locked =
         survey->kind == &compute_vm_kind && survey->lock != NULL &&
         compute_vm_load_config(self, survey->vmid, survey->arena, &file, NULL, NULL) == ATL_OK;
-    const Atoll__Qemu__V1__Journal *journal = is_locked ? compute_vm_journal_read(&file) : NULL;
+    const Atoll__Guest__V1__Journal *journal = is_locked ? compute_vm_journal_read(&file) : NULL;
     if (journal != NULL)
         return plan_for_journal(self, survey, journal, ret_repair);
     for (size_t i = 0; i < survey->task_count; i++)
