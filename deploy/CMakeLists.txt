@@ -51,7 +51,7 @@ install(PROGRAMS package/links DESTINATION libexec/atoll RENAME atoll-links)
 install(PROGRAMS node/lxc-path.sh DESTINATION libexec/atoll RENAME atoll-lxc-path)
 install(FILES ${CMAKE_BINARY_DIR}/gen/openapi.json DESTINATION share/atoll)
 # atoll-snapshot reads this file in the system that it returns to.
-set(format_header ${CMAKE_SOURCE_DIR}/common/pure/stored_format.h)
+set(format_header ${CMAKE_SOURCE_DIR}/common/pure/formats/stored_format.h)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${format_header})
 file(STRINGS ${format_header} format_line REGEX "^#define ATL_STORED_FORMAT +([0-9]+)$")
 file(CONFIGURE OUTPUT stored-format CONTENT "${CMAKE_MATCH_1}\n")

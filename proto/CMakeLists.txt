@@ -1,4 +1,4 @@
-# Every proto becomes protobuf-c code and, through tools/protoc-gen-atoll, the tables of pure/contract.h.
+# Every proto becomes protobuf-c code and, through tools/protoc-gen-atoll, the tables of pure/codec/contract.h.
 pkg_check_modules(PROTOBUFC REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c)
 find_program(PROTOC protoc REQUIRED)
 find_program(PROTOC_C protoc-c REQUIRED)
@@ -32,7 +32,7 @@ add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${
           --atoll_out=${STAGE} ${protos}
   COMMAND ${CMAKE_COMMAND} -DFROM=${STAGE} -DTO=${GEN} -P ${CMAKE_SOURCE_DIR}/tools/cmake/CopyChanged.cmake
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS ${protos} ${plugin} ${plugin_modules}
-  ${CMAKE_SOURCE_DIR}/common/pure/storage_types.c ${CMAKE_SOURCE_DIR}/services/node-agent/core/check_table.h
+  ${CMAKE_SOURCE_DIR}/common/pure/storage/storage_types.c ${CMAKE_SOURCE_DIR}/services/node-agent/core/check_table.h
   COMMENT "Generating the contract" VERBATIM)
 
 add_custom_target(atl_contract DEPENDS ${GEN}/openapi.json)

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 /* Asserts success and prints the error's text otherwise. */
 #define assert_atl_ok(code, err)                                                                             \

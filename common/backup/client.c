@@ -13,7 +13,7 @@
 #include "backup/format/http_reply.h"
 #include "backup/format/members.h"
 #include "http/core/exchange.h"
-#include "pure/url.h"
+#include "pure/formats/url.h"
 
 enum { DEFAULT_PORT = 8007, DEFAULT_TIMEOUT_MS = 30000, REPLY_MAX_BYTES = 128 << 20 };
 #define TICKET_USE ATL_HOUR /* half of its life */

@@ -9,7 +9,7 @@
 #define ATL_BACKUP_CLIENT_H
 
 #include "backup/format/manifest.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct atl_pbs_repository {
     const char *server;

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/arena.h"
-#include "pure/array.h"
+#include "pure/base/arena.h"
+#include "pure/base/array.h"
 
 enum { HOLE_BYTES = 4096, BUFFER_BYTES = 1 << 20, EARLY_WRITE_BYTES = 128 << 10 };
 

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "pure/archive_name.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/archive_name.h"
 
 struct stems {
     char **items;

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "backup/walk.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { EXTENTS_MAX = 1 << 20 };
 

@@ -3,7 +3,7 @@
 #ifndef ATL_BACKUP_NBD_SERVER_H
 #define ATL_BACKUP_NBD_SERVER_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct atl_nbd_export {
     const char *name; /* NULL: clients cannot select it */

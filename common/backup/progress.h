@@ -2,7 +2,7 @@
 #ifndef ATL_BACKUP_PROGRESS_H
 #define ATL_BACKUP_PROGRESS_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct atl_pbs_progress {
     uint64_t total_bytes;       /* to read in this transfer; 0 for a stream that is being written */

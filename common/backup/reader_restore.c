@@ -5,7 +5,7 @@
 #include "backup/format/digest_map.h"
 #include "backup/pipeline.h"
 #include "io/fs.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 /* The links between the positions of equal chunks. */
 struct link {

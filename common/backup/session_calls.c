@@ -5,7 +5,7 @@
 #include "backup/format/blob.h"
 #include "backup/format/members.h"
 #include "backup/session.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 enum { APPEND_BATCH = 128 };
 

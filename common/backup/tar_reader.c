@@ -11,8 +11,8 @@
 #include "backup/file_stream.h"
 #include "backup/format/posix_acl.h"
 #include "backup/format/tar.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 
 enum { BLOCK_BYTES = 1 << 18 };
 

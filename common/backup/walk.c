@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 struct atl_walker {
     bool for_backup;

@@ -6,7 +6,7 @@
 #include "backup/master.h"
 #include "backup/writer_state.h"
 #include "io/random.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 
 enum { CHUNK_UPLOADING = 1, CHUNK_STORED };
 

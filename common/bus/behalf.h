@@ -2,7 +2,7 @@
 #ifndef ATL_BUS_BEHALF_H
 #define ATL_BUS_BEHALF_H
 
-#include "pure/revision.h"
+#include "pure/base/revision.h"
 
 struct atl_bus;
 struct atl_request;

@@ -23,10 +23,10 @@
 
 #include "bus/directory.h"
 #include "io/loop.h"
-#include "pure/arena.h"
-#include "pure/contract.h"
-#include "pure/error.h"
-#include "pure/revision.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
+#include "pure/base/revision.h"
+#include "pure/codec/contract.h"
 
 enum { ATL_BUS_MESSAGE_MAX = 16 << 20, ATL_REQUEST_ID_SIZE = 16, ATL_REPLY_WARNINGS_MAX = 32 };
 

@@ -5,8 +5,8 @@
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
 #include "bus/packed.h"
-#include "pure/newer.h"
-#include "pure/reason.h"
+#include "pure/base/reason.h"
+#include "pure/codec/newer.h"
 
 /* --- finishing --- */
 

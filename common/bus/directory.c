@@ -12,8 +12,8 @@
 #include "atoll/store/v1/directory.msg.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/array.h"
-#include "pure/ip.h"
+#include "pure/base/array.h"
+#include "pure/formats/ip.h"
 
 enum { LISTENERS_MAX = 4, FIRST_PORT = 8100 };
 

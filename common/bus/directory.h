@@ -9,8 +9,8 @@
 #ifndef ATL_BUS_DIRECTORY_H
 #define ATL_BUS_DIRECTORY_H
 
-#include "pure/base.h"
-#include "pure/error.h"
+#include "pure/base/base.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_BUS_KEY_SIZE = 32,       /* size of a public or secret CURVE key */

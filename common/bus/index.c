@@ -1,7 +1,7 @@
 /* Builds the answer of an index from the subpaths that the generator has found. */
 #include "bus/index.h"
 
-#include "pure/codec_fields.h"
+#include "pure/codec/codec_fields.h"
 
 ProtobufCMessage *atl_index_answer(const struct atl_rpc *rpc, struct atl_arena *arena)
 {

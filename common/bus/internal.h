@@ -8,7 +8,7 @@
 #include "atoll/bus/v1/service.atl.h"
 #include "bus/bus.h"
 #include "bus/directory.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum {
     ATL_BUS_VERSION = 1,

@@ -12,7 +12,7 @@
 
 #include "bus/internal.h"
 #include "io/log.h"
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 #define BIND_FIRST (2 * ATL_MS) /* a closed socket releases its port with a short delay */
 #define BIND_LATER (500 * ATL_MS)

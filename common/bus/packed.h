@@ -2,7 +2,7 @@
 #ifndef ATL_BUS_PACKED_H
 #define ATL_BUS_PACKED_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 struct atl_call;
 struct atl_request;

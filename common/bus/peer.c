@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "bus/internal.h"
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 static void peer_tick(void *user);
 

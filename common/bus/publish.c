@@ -7,7 +7,7 @@
 
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum {
     RING_EVENTS = 4096,

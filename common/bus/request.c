@@ -9,9 +9,9 @@
 #include "bus/internal.h"
 #include "bus/packed.h"
 #include "io/log.h"
-#include "pure/codec_rows.h"
-#include "pure/newer.h"
-#include "pure/preview.h"
+#include "pure/codec/codec_rows.h"
+#include "pure/codec/newer.h"
+#include "pure/codec/preview.h"
 
 /* --- answering --- */
 

@@ -9,7 +9,7 @@
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
 #include "io/log.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { PENDING_MAX = 4096, PENDING_BYTES = 4 << 20, KINDS_MAX = 256 };
 #define RETRY_AFTER         (200 * ATL_MS)   /* publisher unreachable; the call itself also waits */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "bus/internal.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum {
     MONITOR_EVENTS = ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED |

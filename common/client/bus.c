@@ -1,9 +1,9 @@
 /* Calls the public methods of the cluster over the bus; see bus.h. */
 #include "client/bus.h"
 
-#include "pure/assertion.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/access/assertion.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 const char *atl_client_caller(struct atl_oneshot *call)
 {

@@ -3,7 +3,7 @@
 
 #include "atoll/task/v1/task.msg.h"
 #include "io/wait.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* The node holds a request so long. The progress and a stop of the own task are noticed between two. */
 enum { HOLD_S = 1 };

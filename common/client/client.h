@@ -11,7 +11,7 @@
 #include "atoll/task/v1/common.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "method_types.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "task/task.h"
 
 struct atl_client;

@@ -1,7 +1,7 @@
 /* Calls methods over the bus of a task; see service.h. */
 #include "client/service.h"
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static enum atl_code call_as_service(const struct atl_client *client, const struct atl_rpc *rpc,
                                      const ProtobufCMessage *input, const ProtobufCMessage **ret_output,

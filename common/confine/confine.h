@@ -2,7 +2,7 @@
 #ifndef ATL_CONFINE_CONFINE_H
 #define ATL_CONFINE_CONFINE_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* --- grants.c --- */
 

@@ -8,7 +8,7 @@
 #include "confine/confine.h"
 #include "io/confine.h"
 #include "io/fs.h"
-#include "pure/qcow2.h"
+#include "pure/storage/qcow2.h"
 
 enum { HEAD_BYTES = 65536, BLOCK_BYTES = 4096, CHAIN_MAX = 1024 };
 

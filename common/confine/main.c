@@ -19,7 +19,7 @@
 #include "io/confine.h"
 #include "io/descriptors.h"
 #include "io/nobody.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { CANNOT_START = 126, NOT_FOUND = 127 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "etcd/internal.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* With this header, a member without a leader fails immediately instead of waiting. */
 const struct atl_grpc_metadata atl_etcd_needs_leader[1] = {{"hasleader", "true"}};

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/foreign.h"
+#include "pure/base/foreign.h"
 
 bool atl_etcd_is_full(const char *error_text)
 {

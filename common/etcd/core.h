@@ -3,7 +3,7 @@
 #define ATL_ETCD_CORE_H
 
 #include "etcd/etcd.pb-c.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum atl_etcd_outcome {
     ATL_ETCD_NOT_DONE, /* certainly not applied */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "grpc/internal.h"
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 enum { PREFERRED_AGAIN_TIMES = 12 };
 

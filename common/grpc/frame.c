@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/number.h"
-#include "pure/url.h"
+#include "pure/base/number.h"
+#include "pure/formats/url.h"
 
 void atl_grpc_reader_init(struct atl_grpc_reader *reader, size_t max)
 {

@@ -5,8 +5,8 @@
 #ifndef ATL_GRPC_FRAME_H
 #define ATL_GRPC_FRAME_H
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum { ATL_GRPC_PREFIX = 5 }; /* one byte "compressed", four bytes of length, high byte first */
 

@@ -16,7 +16,7 @@
 #define ATL_GRPC_GRPC_H
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct atl_grpc;      /* a channel */
 struct atl_grpc_call; /* one call: unary, or a stream in both directions */

@@ -8,7 +8,7 @@
 #define ATL_HA_SAVE_H
 
 #include "atoll/ha/v1/state.pb-c.h"
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { ATL_HA_SAVED = 32 };
 

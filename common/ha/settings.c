@@ -6,7 +6,7 @@
 #include "atoll/cluster/v1/options.atl.h"
 #include "atoll/ha/v1/state.msg.h"
 #include "ha/times.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 static const Atoll__Cluster__V1__Datacenter *read_options(const char *text, struct atl_arena *arena)
 {

@@ -3,7 +3,7 @@
 #define ATL_HA_SETTINGS_H
 
 #include "atoll/ha/v1/state.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /*
  * `text` is the NUL-terminated file, or NULL if it does not exist. Invalid lines are ignored, and defaults

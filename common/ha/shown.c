@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 const char *atl_ha_shown_state(const Atoll__Ha__V1__ResourceRecord *resource)
 {

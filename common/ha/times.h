@@ -15,8 +15,8 @@
 #ifndef ATL_HA_TIMES_H
 #define ATL_HA_TIMES_H
 
-#include "pure/base.h"
-#include "pure/error.h"
+#include "pure/base/base.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_HA_TICK_MS = 500,       /* the default */

@@ -3,7 +3,7 @@
 #define ATL_HA_TXN_H
 
 #include "atoll/store/v1/store.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct atl_ha_txn {
     struct atl_arena *arena;               /* borrowed; holds the whole request */

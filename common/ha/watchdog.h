@@ -10,7 +10,7 @@
 #define ATL_HA_WATCHDOG_H
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum atl_watchdog_verb {
     ATL_WATCHDOG_HELLO = 1,  /* fails if no watchdog can be armed; a timeout_ms makes it prove the device */

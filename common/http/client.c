@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "io/lazy.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tls/cert.h"
 
 /* libcurl brings thirty other libraries, so a program loads it only when it makes a request. */

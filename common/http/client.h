@@ -10,10 +10,10 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/error.h"
-#include "pure/ip.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
+#include "pure/formats/ip.h"
 
 /* Each call needs `total` or `silence`. Otherwise 0 means no limit, or the default that is named. */
 struct atl_http_limits {

@@ -15,8 +15,8 @@
 #include "http/core/head.h"
 #include "http/core/shares.h"
 #include "io/loop.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum { ATL_HTTP_BODY_MAX = 512 << 10 };
 

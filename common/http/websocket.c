@@ -7,7 +7,7 @@
 
 #include "http/core/exchange.h"
 #include "io/random.h"
-#include "pure/websocket.h"
+#include "pure/formats/websocket.h"
 
 enum { PIECE = 16384, HEAD_MAX = 8192, HEAD_WAIT_MS = 30000 };
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "io/lazy.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
+#include "pure/base/buf.h"
+#include "pure/formats/lines.h"
 
 #define LIBXML(function) ATL_LAZY("libxml2.so.2", function)
 

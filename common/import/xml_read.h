@@ -3,7 +3,7 @@
 #define ATL_IMPORT_XML_READ_H
 
 #include "import/format/xml.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { ATL_XML_MAX_BYTES = 8 << 20 };
 

@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* SHA-256 of the block, padded with zeros at the end of the file. A block of zeros has a digest of zeros. */
 struct atl_block_digest {

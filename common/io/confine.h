@@ -10,7 +10,7 @@
 #ifndef ATL_IO_CONFINE_H
 #define ATL_IO_CONFINE_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* These options grant the path in their value. */
 #define ATL_CONFINE_READ  "--read"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { FILE_MAX_BYTES = 4096 };
 

@@ -1,7 +1,7 @@
 /* Keeps the UPID of a worker. */
 #include "io/current_task.h"
 
-#include "pure/upid.h"
+#include "pure/base/upid.h"
 
 static char current_upid[ATL_UPID_MAX];
 

@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { ATL_DESCRIPTORS_MAX = 200 };
 

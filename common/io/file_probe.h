@@ -3,7 +3,7 @@
 #define ATL_IO_FILE_PROBE_H
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 #define ATL_LXCFS "/var/lib/lxcfs"
 

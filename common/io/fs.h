@@ -9,8 +9,8 @@
 
 #include <sys/types.h>
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 /* Cleanup of `ATL_CLOSE_AT_EXIT int fd = open(...);`. Ignores a negative descriptor and preserves errno. */
 void atl_close_ptr(const int *fd);

@@ -11,7 +11,7 @@
 
 #include "io/descriptors.h"
 #include "io/fs.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { WAIT_MS = 30000 };
 

@@ -2,8 +2,8 @@
 #ifndef ATL_IO_HANDOVER_H
 #define ATL_IO_HANDOVER_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* Returns the path of the socket for a task of this service. */
 const char *atl_handover_path(const char *run_dir, const char *service, const char *upid,

@@ -6,7 +6,7 @@
 #define ATL_IO_LOCK_H
 
 #include "io/wait.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum atl_lock_mode { ATL_LOCK_EXCLUSIVE, ATL_LOCK_SHARED };
 

@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 static struct {
     char *identifier;

@@ -9,7 +9,7 @@
 #ifndef ATL_IO_LOG_H
 #define ATL_IO_LOG_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum atl_level {
     ATL_ERROR = 3,   /* the operation failed */

@@ -8,7 +8,7 @@
 #ifndef ATL_IO_LOOP_H
 #define ATL_IO_LOOP_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct atl_loop;
 struct atl_watch; /* a watched descriptor or ZeroMQ socket */

@@ -2,7 +2,7 @@
 #ifndef ATL_IO_LOOP_DEVICE_H
 #define ATL_IO_LOOP_DEVICE_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { ATL_LOOP_DEVICE_PATH = 32 };
 

@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* Makes this process the user nobody, without capabilities, for good. Sets errno if it fails. */
 ATL_MUST_CHECK bool atl_become_nobody(void);

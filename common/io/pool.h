@@ -6,7 +6,7 @@
 #define ATL_IO_POOL_H
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct atl_pool;
 

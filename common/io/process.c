@@ -16,9 +16,9 @@
 #include "io/fs.h"
 #include "io/loop_internal.h"
 #include "io/search_path.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 enum { READ_SIZE = 65536, ENV_MAX = 64 };
 #define KILL_AFTER    (2 * ATL_SECOND)

@@ -12,7 +12,7 @@
 #include <sys/types.h>
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct atl_process;
 

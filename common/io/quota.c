@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Returns the folder that exists while quotas are enabled. */
 static const char *find_groups(int fd, struct atl_arena *arena)

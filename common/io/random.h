@@ -2,7 +2,7 @@
 #ifndef ATL_IO_RANDOM_H
 #define ATL_IO_RANDOM_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* Fills the whole buffer, or returns false and sets errno. Blocks only early in the boot, until the kernel's
  * generator is seeded. Thread-safe. */

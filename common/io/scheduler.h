@@ -1,7 +1,7 @@
 /*
  * Runs a pass over scheduled work when it is due by the wall clock. The pass asks a core which work is due
- * (see pure/calendar.h), starts it, and names the time of the next pass. A pass also runs after a wake-up,
- * and within ten seconds after the clock was set beyond that time or before the last pass.
+ * (see pure/formats/calendar.h), starts it, and names the time of the next pass. A pass also runs after a
+ * wake-up, and within ten seconds after the clock was set beyond that time or before the last pass.
  */
 #ifndef ATL_IO_SCHEDULER_H
 #define ATL_IO_SCHEDULER_H

@@ -5,7 +5,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "pure/ip.h"
+#include "pure/formats/ip.h"
 
 struct atl_socket_address {
     union {

@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 typedef void *atl_thread_fn(void *user);
 

@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* All zero is valid. */
 struct atl_write_behind {

@@ -17,7 +17,7 @@
 
 #include "io/thread.h"
 #include "member/member_internal.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { POLL_MS = 500, RETRY_MS = 200, NODE_KEYS_MAX = 128, STOP_WAIT_S = 2 };
 

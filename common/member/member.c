@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "member/member_internal.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 #define CHECK_TIME (250 * ATL_MS)
 

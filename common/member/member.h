@@ -12,7 +12,7 @@
 #define ATL_MEMBER_MEMBER_H
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { ATL_MEMBERS_MAX = 128, ATL_MEMBER_LINKS = 2 };
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "http/client.h"
-#include "pure/remote.h"
-#include "pure/url.h"
+#include "pure/codec/remote.h"
+#include "pure/formats/url.h"
 
 enum { HEADERS_MAX = 8, HTTP_OK = 200 };
 

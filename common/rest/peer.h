@@ -5,10 +5,10 @@
 #ifndef ATL_REST_PEER_H
 #define ATL_REST_PEER_H
 
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/contract.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
+#include "pure/codec/contract.h"
 
 struct atl_peer;
 struct json_object;
@@ -43,7 +43,7 @@ ATL_MUST_CHECK enum atl_code atl_peer_get(struct atl_peer *peer, const char *pat
 ATL_MUST_CHECK enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const char *path,
                                            struct json_object **ret_data, struct atl_error *err);
 /*
- * Calls a method of the contract that has a path. The reply is read leniently (pure/remote.h), into the
+ * Calls a method of the contract that has a path. The reply is read leniently (pure/codec/remote.h), into the
  * arena. Errors: see atl_peer_post() and atl_remote_request_write().
  */
 ATL_MUST_CHECK enum atl_code atl_peer_call_method(struct atl_peer *peer, const struct atl_rpc *rpc,

@@ -7,7 +7,7 @@
 #include "atoll/bus/v1/oneshot.msg.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "service/periodic.h"
 #include "tree/txn_author.h"
 

@@ -1,13 +1,13 @@
 /*
  * Serves the methods of a worker on the bus by running its program for each call (service/oneshot.h), starts
- * their tasks, and calls the periodic ones. The contract says which these are (pure/workers.h). Callers keep
- * the name of the resident service, whichever release they have.
+ * their tasks, and calls the periodic ones. The contract says which these are (pure/codec/workers.h). Callers
+ * keep the name of the resident service, whichever release they have.
  */
 #ifndef ATL_SERVICE_FORWARD_H
 #define ATL_SERVICE_FORWARD_H
 
 #include "atoll/bus/v1/oneshot.pb-c.h"
-#include "pure/workers.h"
+#include "pure/codec/workers.h"
 #include "service/service.h"
 
 struct atl_forwarder;

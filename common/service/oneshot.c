@@ -10,7 +10,7 @@
 #include "bus/directory.h"
 #include "io/fs.h"
 #include "io/wait.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { RACES_MAX = 20 };
 

@@ -1,7 +1,7 @@
 /* Lets config-store make a call for a worker that has its own user. */
 #include "atoll/store/v1/workers.msg.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "service/oneshot.h"
 
 static enum atl_code read_passed_answer(const Atoll__Bus__V1__OneshotAnswer *answer,

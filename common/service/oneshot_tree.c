@@ -3,9 +3,9 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "bus/directory.h"
-#include "pure/array.h"
-#include "pure/pack.h"
-#include "pure/preview.h"
+#include "pure/base/array.h"
+#include "pure/codec/pack.h"
+#include "pure/codec/preview.h"
 #include "service/oneshot.h"
 #include "tree/txn_author.h"
 

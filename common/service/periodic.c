@@ -6,7 +6,7 @@
 
 #include "io/log.h"
 #include "io/scheduler.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { PASS_PERIOD_S = 60 };
 

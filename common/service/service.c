@@ -15,7 +15,7 @@
 #include "bus/directory.h"
 #include "io/lock.h"
 #include "io/log.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { OPTIONS_MAX = 32, EXIT_USAGE = 2 };
 

@@ -13,8 +13,8 @@
 #include "io/descriptors.h"
 #include "io/fs.h"
 #include "io/wait.h"
-#include "pure/codec.h"
-#include "pure/worker_error.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/worker_error.h"
 
 enum { SILENCE_MS = 10000, REPLY_MAX_BYTES = 32 << 20, READ_BYTES = 64 << 10 };
 #define RESTART_TIMEOUT (3 * ATL_SECOND)

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "atoll/storage/v1/worker.msg.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* Connects to a socket of the worker, and waits for a worker that restarts. Returns -1 if that fails. */
 int atl_worker_connect(const char *run_dir, const char *name, int type);

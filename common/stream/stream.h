@@ -24,9 +24,9 @@
 #include <stdatomic.h>
 
 #include "atoll/bus/v1/stream.pb-c.h"
-#include "pure/arena.h"
-#include "pure/base.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/base.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_STREAM_TOKEN = 32,

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "io/log.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { DAY_S = 24 * 3600, INDEX_MAX = ATL_HISTORY_SEGMENT * (ATL_UPID_MAX + ATL_TASK_EXIT_MAX + 32) };
 

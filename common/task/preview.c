@@ -4,7 +4,7 @@
 #include "atoll/bus/v1/oneshot.atl.h"
 #include "atoll/preview/v1/preview.atl.h"
 #include "io/process.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { PREVIEWS_MAX = 4 }; /* further requests wait, within the limits and deadlines of the bus */
 

@@ -6,7 +6,7 @@
 #ifndef ATL_TASK_PREVIEW_H
 #define ATL_TASK_PREVIEW_H
 
-#include "pure/preview.h" /* IWYU pragma: export */
+#include "pure/codec/preview.h" /* IWYU pragma: export */
 #include "task/task.h"
 
 #define ATL_TASK_PREVIEW "-preview"

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "io/process.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "io/log.h"
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { LOW_BYTES = 8 << 20, LOW_INODES = 64, RESERVE_BYTES = 4 << 20, TASK_BYTES = 64 << 10 };
 

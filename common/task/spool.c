@@ -13,7 +13,7 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/log.h"
-#include "pure/reason.h"
+#include "pure/base/reason.h"
 
 enum { STATUS_MAX = 4096 };
 

@@ -4,8 +4,8 @@
 
 #include <limits.h>
 
-#include "pure/buf.h"
-#include "pure/codec.h"
+#include "pure/base/buf.h"
+#include "pure/codec/codec.h"
 #include "task/task.h"
 
 /* Replaces a file atomically. `mode` is as for open(). */

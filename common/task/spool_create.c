@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 #include "task/spool.h"
 
 static void format_hex(char *to, const uint8_t *bytes, size_t size)

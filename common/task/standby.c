@@ -9,8 +9,8 @@
 
 #include "io/descriptors.h"
 #include "io/fs.h"
-#include "pure/arena.h"
-#include "pure/text.h"
+#include "pure/base/arena.h"
+#include "pure/base/text.h"
 
 enum { CONTROL_FD = 3, FOLDER_ARGUMENT = 2, ARGUMENTS_MAX = 16 }; /* the task's lock replaces CONTROL_FD */
 #define START_DELAY (100 * ATL_MS) /* leaves the processors to the first steps of a task */

@@ -22,9 +22,9 @@
 
 #include "bus/bus.h"
 #include "io/loop.h"
-#include "pure/arena.h"
-#include "pure/error.h"
-#include "pure/upid.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
+#include "pure/base/upid.h"
 
 enum {
     ATL_TASK_LOG_MAX = 16 << 20, /* bytes per log; further lines are dropped, with a warning in the journal */
@@ -79,8 +79,8 @@ struct atl_tasks_options {
      * Its main() must call atl_task_main(). If the callback or its result is NULL, this program is used.
      */
     const char *(*program)(const char *type, void *user);
-    /* The agent's workers of the contract (pure/workers.h), with their programs and lanes. NULL-terminated,
-     * or NULL. */
+    /* The agent's workers of the contract (pure/codec/workers.h), with their programs and lanes.
+     * NULL-terminated, or NULL. */
     const struct atl_worker *const *workers;
     const char *launcher; /* borrowed; the path of atoll-worker-launch, if one of them has its own user */
     /* Types of tasks that must start on a full disk (spare.h); static, NULL-terminated, or NULL. Their

@@ -3,7 +3,7 @@
 #define ATL_TESTS_BUS_CONTRACT_H
 
 #include "atoll/bus/v1/bus.pb-c.h"
-#include "pure/contract.h"
+#include "pure/codec/contract.h"
 
 static const struct atl_message test_message = {.name = "atoll.bus.v1.Event",
                                                 .descriptor = &atoll__bus__v1__event__descriptor};

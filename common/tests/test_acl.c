@@ -4,9 +4,9 @@
 #include "atoll/access/v1/access.atl.h"
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/pool/v1/pool.atl.h"
-#include "pure/acl.h"
-#include "pure/acl_site.h"
-#include "pure/warnings.h"
+#include "pure/access/acl.h"
+#include "pure/access/acl_site.h"
+#include "pure/formats/warnings.h"
 
 static struct atl_arena arena;
 static struct atl_error err;

@@ -1,9 +1,9 @@
 /* Errors, arena, buffer, FNV hash and revisions. */
 #include "atl_test.h"
 
-#include "pure/arena.h"
-#include "pure/fnv.h"
-#include "pure/revision.h"
+#include "pure/base/arena.h"
+#include "pure/base/fnv.h"
+#include "pure/base/revision.h"
 
 static void an_error_keeps_its_first_text_when_it_quotes_itself(void **state)
 {

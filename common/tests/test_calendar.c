@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "io/zone.h"
-#include "pure/calendar.h"
-#include "pure/lines.h"
+#include "pure/formats/calendar.h"
+#include "pure/formats/lines.h"
 
 /* Returns the next three events after a UTC date, in UTC. */
 static const char *events(const char *schedule, const char *after)

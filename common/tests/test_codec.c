@@ -2,8 +2,8 @@
 #include "atl_test.h"
 
 #include "atoll/test/v1/test.atl.h"
-#include "pure/codec.h"
-#include "pure/pattern.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/pattern.h"
 
 struct fixture {
     struct atl_arena arena;

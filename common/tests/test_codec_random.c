@@ -5,8 +5,8 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/test/v1/test.atl.h"
-#include "pure/codec_fields.h"
-#include "pure/format.h"
+#include "pure/codec/codec_fields.h"
+#include "pure/formats/format.h"
 
 enum { ROUNDS = 400, DEPTH = 3 };
 

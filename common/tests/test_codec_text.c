@@ -4,8 +4,8 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/test/v1/test.atl.h"
-#include "pure/codec.h"
-#include "pure/guest_comments.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/guest_comments.h"
 
 struct fixture {
     struct atl_arena arena;

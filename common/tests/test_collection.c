@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "atoll/metrics/v1/metrics.msg.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 static struct atl_arena arena;
 static struct atl_objects objects;

@@ -1,7 +1,7 @@
 /* Target selection for the guests of a drained node. */
 #include "atl_test.h"
 
-#include "pure/drain.h"
+#include "pure/base/drain.h"
 
 static const uint64_t gib = 1 << 30;
 

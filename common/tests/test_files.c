@@ -3,11 +3,11 @@
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
-#include "pure/codec.h"
-#include "pure/files.h"
-#include "pure/ssh_keys.h"
-#include "pure/tags.h"
-#include "pure/url.h"
+#include "pure/codec/codec.h"
+#include "pure/config/files.h"
+#include "pure/formats/ssh_keys.h"
+#include "pure/formats/url.h"
+#include "pure/guest/tags.h"
 
 #define VM "nodes/a/qemu-server/100.conf"
 #define CT "nodes/a/lxc/100.conf"

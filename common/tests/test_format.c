@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "pure/arena.h"
-#include "pure/contract.h"
-#include "pure/format.h"
-#include "pure/number.h"
-#include "pure/pattern.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/base/arena.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/contract.h"
+#include "pure/formats/format.h"
+#include "pure/formats/pattern.h"
+#include "pure/formats/utf8.h"
 
 struct sample {
     const char *format;

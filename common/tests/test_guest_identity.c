@@ -2,9 +2,9 @@
 #include "atl_test.h"
 
 #include "atoll/qemu/v1/qemu.atl.h"
-#include "pure/codec.h"
-#include "pure/guest_identity.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/guest_identity.h"
 
 #define OWN            "0123456789abcdef0123456789abcdef"
 #define FREE           "11111111111111111111111111111111"

@@ -5,10 +5,10 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
-#include "pure/acl.h"
-#include "pure/assertion.h"
-#include "pure/logouts.h"
-#include "pure/ticket.h"
+#include "pure/access/acl.h"
+#include "pure/access/assertion.h"
+#include "pure/access/logouts.h"
+#include "pure/access/ticket.h"
 
 static struct atl_arena arena;
 static struct atl_error err;

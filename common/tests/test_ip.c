@@ -1,7 +1,7 @@
 /* Addresses with a family and a prefix, and ranges. */
 #include "atl_test.h"
 
-#include "pure/ip.h"
+#include "pure/formats/ip.h"
 
 static void a_prefix_comes_from_the_slash_or_the_netmask(void **state)
 {

@@ -3,7 +3,7 @@
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
-#include "pure/isolate.h"
+#include "pure/access/isolate.h"
 
 static void check(const struct atl_message *table, const char *kept, const char *removed)
 {

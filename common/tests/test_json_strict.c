@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/json_strict.h"
+#include "pure/formats/json_strict.h"
 
 static struct json_object *parse(const char *text)
 {

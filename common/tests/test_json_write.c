@@ -1,6 +1,6 @@
 /* Tests the templates of JSON. */
 #include "atl_test.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 static void a_text_cannot_end_its_string(void **state)
 {

@@ -1,7 +1,7 @@
 /* The reader for text that people write. */
 #include "atl_test.h"
 
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 static struct atl_arena arena;
 

@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "atoll/test/v1/test.atl.h"
-#include "pure/newer.h"
+#include "pure/codec/newer.h"
 
 static ProtobufCMessageUnknownField newer_field = {.tag = 900};
 

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/reference_readers.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/config/reference_readers.h"
 
 static bool has_mark(const struct atl_message *table, uint32_t position)
 {

@@ -4,10 +4,10 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/task/v1/task.atl.h"
-#include "pure/array.h"
-#include "pure/json_read.h"
-#include "pure/remote.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/remote.h"
+#include "pure/formats/json_read.h"
 
 static const void *read_reply(const struct atl_rpc *rpc, const char *body, struct atl_arena *arena)
 {

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/archive_name.h"
-#include "pure/retention.h"
+#include "pure/storage/archive_name.h"
+#include "pure/storage/retention.h"
 
 enum { HOUR = 3600, DAY = 86400, BACKUPS_MAX = 100 };
 

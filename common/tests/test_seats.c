@@ -2,9 +2,9 @@
 #include "atl_test.h"
 
 #include "atoll/fleet/v1/fleet.msg.h"
-#include "pure/pack.h"
-#include "pure/seats.h"
-#include "pure/text.h"
+#include "pure/access/seats.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 #define IDENTITY "0123456789abcdef0123456789abcdef"
 #define RECORD   ".state/fleet/lab/member-1"

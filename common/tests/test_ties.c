@@ -1,8 +1,8 @@
 /* The settings that tie a guest to nodes. */
 #include "atl_test.h"
 
-#include "pure/files.h"
-#include "pure/ties.h"
+#include "pure/config/files.h"
+#include "pure/guest/ties.h"
 
 static const char zones[] = "simple: one\n\tnodes n1\n\nsimple: two\n\tnodes n1,n2\n\nsimple: all\n";
 static const char vnets[] = "vnet: here\n\tzone one\n\nvnet: both\n\tzone two\n\nvnet: wide\n\tzone all\n";

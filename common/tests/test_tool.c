@@ -4,9 +4,9 @@
 #include <sys/socket.h>
 
 #include "io/fs.h"
-#include "pure/buf.h"
-#include "pure/foreign.h"
-#include "pure/json_read.h"
+#include "pure/base/buf.h"
+#include "pure/base/foreign.h"
+#include "pure/formats/json_read.h"
 #include "tool/apt.h"
 #include "tool/disk.h"
 #include "tool/ext4.h"

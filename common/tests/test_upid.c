@@ -1,8 +1,8 @@
 /* Task ids: round trips, invalid ids and list filters. */
 #include "atl_test.h"
 
-#include "pure/reason.h"
-#include "pure/upid.h"
+#include "pure/base/reason.h"
+#include "pure/base/upid.h"
 
 static void a_upid_is_read_and_written_back(void **state)
 {

@@ -1,7 +1,7 @@
 /* Which guest owns a volume, and which guests name it. */
 #include "atl_test.h"
 
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 
 #define DISK "local:100/vm-100-disk-0.raw"
 

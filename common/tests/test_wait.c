@@ -7,7 +7,7 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/wait.h"
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 static void a_wait_ends_at_its_deadline_and_not_after_its_period(void **state)
 {

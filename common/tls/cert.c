@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 
 #include "io/fs.h"
-#include "pure/base.h"
-#include "pure/buf.h"
-#include "pure/ip.h"
+#include "pure/base/base.h"
+#include "pure/base/buf.h"
+#include "pure/formats/ip.h"
 
 enum { DAYS = 3650, NAME_MAX_BYTES = 64, SERIAL_BITS = 127 };
 

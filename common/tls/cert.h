@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { ATL_CERT_FINGERPRINT_SIZE = 32 * 3 };
 

@@ -4,7 +4,7 @@
 
 #include <openssl/ssl.h>
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* All zero: a client for TLS 1.2 or later on a non-blocking socket. */
 struct atl_tls_options {

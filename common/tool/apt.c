@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "io/wait.h"
-#include "pure/buf.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "tool/unit.h"
 
 #define QUERY_TIMEOUT (50 * ATL_SECOND)

@@ -4,7 +4,7 @@
 
 #include "tool/tool.h"
 
-/* --- smartctl. It prints JSON, also for a disk that fails; pure/smart.h reads that. --- */
+/* --- smartctl. It prints JSON, also for a disk that fails; pure/storage/smart.h reads that. --- */
 
 struct atl_tool atl_smart_scan(struct atl_arena *arena);
 struct atl_smart_query {

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "io/search_path.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/disk.h"
 
 #define QEMU_MODULES "/usr/lib/x86_64-linux-gnu/qemu/"

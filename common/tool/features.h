@@ -3,7 +3,7 @@
 #define ATL_TOOL_FEATURES_H
 
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum atl_feature {
     ATL_FEATURE_NONE,

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 enum { ANSWER_MAX_BYTES = 8 << 20 };
 

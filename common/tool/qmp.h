@@ -3,8 +3,8 @@
 #define ATL_TOOL_QMP_H
 
 #include "io/loop.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 struct json_object;
 

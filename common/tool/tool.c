@@ -5,8 +5,8 @@
 
 #include "io/confine.h"
 #include "io/search_path.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { NOT_FOUND = 127 };
 

@@ -2,14 +2,14 @@
  * Runs a program of another project, and turns its failure into an error.
  *
  * Each program that several files need has a header in this folder. Its functions return a struct atl_tool,
- * with the arguments in the given arena. The caller adds the time limit and runs it. pure/foreign.h tells
- * what a program's message means.
+ * with the arguments in the given arena. The caller adds the time limit and runs it. pure/base/foreign.h
+ * tells what a program's message means.
  */
 #ifndef ATL_TOOL_TOOL_H
 #define ATL_TOOL_TOOL_H
 
 #include "io/process.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { ATL_TOOL_GRANTS_MAX = 2 };
 

@@ -7,9 +7,9 @@
 
 #include "atoll/store/v1/identity.pb-c.h"
 #include "io/loop.h"
-#include "pure/assertion.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/access/assertion.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 enum { NODES_MAX = 64, KEYS_PER_NODE = 4, VERIFIED_SLOTS = 4096, SUBJECT_SLOTS = 1024, HASH_SIZE = 32 };
 

@@ -12,9 +12,9 @@
 #define ATL_TREE_AUTHORIZER_H
 
 #include "bus/bus.h"
-#include "pure/acl.h"
-#include "pure/logouts.h"
-#include "pure/seats.h"
+#include "pure/access/acl.h"
+#include "pure/access/logouts.h"
+#include "pure/access/seats.h"
 #include "tree/cache.h"
 
 #define ATL_AUTHORIZER_PREFIXES "user.cfg", ".state/key/", ".state/directory/", ATL_LOGOUTS_FILE

@@ -2,8 +2,8 @@
 #include "tree/bin.h"
 
 #include "atoll/store/v1/store.msg.h"
-#include "pure/array.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/codec/pack.h"
 
 struct bin_reader {
     struct atl_bin bin;

@@ -1,8 +1,8 @@
-/* Reads and writes the records of the bin (pure/bin.h). Results live in the arena. */
+/* Reads and writes the records of the bin (pure/guest/bin.h). Results live in the arena. */
 #ifndef ATL_TREE_BIN_H
 #define ATL_TREE_BIN_H
 
-#include "pure/bin.h" /* IWYU pragma: export */
+#include "pure/guest/bin.h" /* IWYU pragma: export */
 #include "tree/txn.h"
 
 /* The cache must cover ATL_BIN_FOLDER. Both functions leave out the files that are no records. */

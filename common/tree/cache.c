@@ -9,9 +9,9 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "io/loop.h"
-#include "pure/array.h"
-#include "pure/backoff.h"
-#include "pure/files.h"
+#include "pure/base/array.h"
+#include "pure/base/backoff.h"
+#include "pure/config/files.h"
 #include "tree/cache_text.h"
 
 enum { PREFIXES_MAX = 32, HOOKS_MAX = 16, WAIT_MS = 25000 };

@@ -9,7 +9,7 @@
 
 #include "atoll/store/v1/store.pb-c.h"
 #include "bus/bus.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct atl_tree_cache;
 

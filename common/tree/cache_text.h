@@ -2,7 +2,7 @@
 #ifndef ATL_TREE_CACHE_TEXT_H
 #define ATL_TREE_CACHE_TEXT_H
 
-#include "pure/warnings.h"
+#include "pure/formats/warnings.h"
 #include "tree/cache.h"
 
 /* Returns the text of atl_file_plain(), or NULL for NULL. It is made once and lives as long as the file. */

@@ -1,8 +1,8 @@
-/* Reads the ties of guests (pure/ties.h) from a cache that follows their files. */
+/* Reads the ties of guests (pure/guest/ties.h) from a cache that follows their files. */
 #ifndef ATL_TREE_CACHE_TIES_H
 #define ATL_TREE_CACHE_TIES_H
 
-#include "pure/ties.h"
+#include "pure/guest/ties.h"
 #include "tree/cache_text.h"
 
 static inline struct atl_ties atl_tree_cache_ties(const struct atl_tree_cache *cache, bool with_rules,

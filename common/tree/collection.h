@@ -1,8 +1,8 @@
-/* Serves and commits the objects of a section file. pure/collection.h makes the decisions. */
+/* Serves and commits the objects of a section file. pure/config/collection.h makes the decisions. */
 #ifndef ATL_TREE_COLLECTION_H
 #define ATL_TREE_COLLECTION_H
 
-#include "pure/collection.h" /* IWYU pragma: export */
+#include "pure/config/collection.h" /* IWYU pragma: export */
 #include "tree/edit.h"
 
 /* Requires that the file stays as the cache has it, or stays missing. Returns the file, or NULL. */

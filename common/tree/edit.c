@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "atoll/store/v1/store.msg.h"
-#include "pure/preview.h"
+#include "pure/codec/preview.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 

@@ -8,7 +8,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "io/loop.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/cache.h"
 #include "tree/txn.h"
 

@@ -8,7 +8,7 @@
 #include "io/current_task.h"
 #include "io/loop.h"
 #include "io/random.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 #include "tree/cache.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"

@@ -5,9 +5,9 @@
 #include "gateway.h"
 #include "http/core/h1.h"
 #include "io/log.h"
-#include "pure/audit.h"
-#include "pure/preview.h"
-#include "pure/url.h"
+#include "pure/codec/audit.h"
+#include "pure/codec/preview.h"
+#include "pure/formats/url.h"
 
 #define RECORD_DEADLINE (10 * ATL_SECOND)
 

@@ -6,7 +6,7 @@
 
 #include "atoll/store/v1/identity.msg.h"
 #include "gateway.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { RENEW_BEFORE = 20 }; /* renew an assertion this many seconds before it expires */
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "io/log.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "tls/cert.h"
 
 enum { TRIES = 5 };

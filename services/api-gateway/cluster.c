@@ -6,7 +6,7 @@
 
 #include "atoll/store/v1/directory.msg.h"
 #include "io/log.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 #define POLL_INTERVAL       ATL_SECOND
 #define STANDALONE_INTERVAL (5 * ATL_SECOND)

@@ -6,7 +6,7 @@
 #include "atoll/network/v1/network.msg.h"
 #include "gateway.h"
 #include "io/fs.h"
-#include "pure/network_change.h"
+#include "pure/config/network_change.h"
 
 void gateway_connection_add_params(struct gateway_call *call)
 {

@@ -12,7 +12,7 @@
 #include "atoll/remote/v1/tunnel.atl.h"
 #include "atoll/remote/v1/tunnel.msg.h"
 #include "gateway.h"
-#include "pure/websocket.h"
+#include "pure/formats/websocket.h"
 #include "stream/console.h"
 
 enum { PIECE = 28 << 10, CONTROL_QUEUE_MAX = 64 << 10 };

@@ -10,7 +10,7 @@
 
 #include "atoll/backup/v1/file_restore.msg.h"
 #include "gateway.h"
-#include "pure/url.h"
+#include "pure/formats/url.h"
 #include "stream/console.h"
 
 enum { PIECE = 28 << 10 };

@@ -6,8 +6,8 @@
 
 #include "atoll/site/v1/view.msg.h"
 #include "gateway.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 #include "stream/console.h"
 
 enum { UPLOAD_ANSWER_MAX = 2 << 20, CODES_MAX = 64 };

@@ -9,9 +9,9 @@
 #include "atoll/access/v1/access.pb-c.h"
 #include "atoll/console/v1/console.atl.h"
 #include "bus/packed.h"
-#include "pure/preview.h"
-#include "pure/reason.h"
-#include "pure/text.h"
+#include "pure/base/reason.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 static const char json_media_type[] = "application/json;charset=UTF-8";
 static const char text_type[] = "text/plain; version=0.0.4; charset=utf-8"; /* as Prometheus expects it */

@@ -16,7 +16,7 @@
 #include "core/status.h"
 #include "documents.h"
 #include "http/server.h"
-#include "pure/throttle.h"
+#include "pure/base/throttle.h"
 
 enum { GATEWAY_LANE_BUCKETS = 1021 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "gateway.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 #define POLL_INTERVAL (10 * ATL_MS)
 #define WAIT_MAX      ATL_MINUTE

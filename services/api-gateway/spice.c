@@ -11,7 +11,7 @@
 
 #include "atoll/console/v1/console.msg.h"
 #include "core/tunnel.h"
-#include "pure/console_ticket.h"
+#include "pure/access/console_ticket.h"
 #include "stream/console.h"
 
 enum { TUNNELS_MAX = 1024, WAITING_MAX = 64, PIECE = 32 << 10, KEEPALIVE_SECONDS = 60 };

@@ -13,7 +13,7 @@
 #include "atoll/storage/v1/upload.msg.h"
 #include "core/multipart.h"
 #include "gateway.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "stream/stream.h"
 
 enum { LINE_MAX_BYTES = 600, FIELDS_MAX = GATEWAY_PARTS_MAX + 2, RELAYS_MAX = 64 };

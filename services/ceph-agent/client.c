@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "bus/directory.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 #include "service/worker_client.h"
 
 #define STORAGE_AGENT_TIMEOUT (90 * ATL_SECOND)

@@ -9,7 +9,7 @@
 #include "atoll/ceph/v1/pool.atl.h"
 #include "core/setup.h"
 #include "core/views.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "service/oneshot.h"
 
 ATL_ONESHOT_DECLARE(ceph_v1_Cluster);

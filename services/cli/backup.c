@@ -17,8 +17,8 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
 
 enum { BLOCK_BYTES = 1 << 20 };
 

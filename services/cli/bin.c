@@ -7,8 +7,8 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 /* Prints how to undo a deletion or a rollback. That action has succeeded, so errors are ignored. */
 void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid)

@@ -19,8 +19,8 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/wait.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 #include "tool/lxc.h"
 
 enum { STREAMS = 3, ATTACH_LIMIT_S = 10, CONFIG_MAX_BYTES = 1 << 20 };

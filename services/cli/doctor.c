@@ -13,8 +13,8 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/wait.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 
 static void print_warnings(Atoll__Cluster__V1__Warning *const *warnings, size_t count)
 {

@@ -9,7 +9,7 @@
 
 #include "atoll/events/v1/events.atl.h"
 #include "io/wait.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 struct follow_op {
     const struct cli_args *args;

@@ -7,7 +7,7 @@
 #include "core/link.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 500 };
 

@@ -8,10 +8,10 @@
 #include "core/everyday.h"
 #include "core/guests.h"
 #include "core/view.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
+#include "pure/codec/preview.h"
+#include "pure/formats/json_read.h"
 
 enum { TASKS_AT_ONCE = 4 };
 

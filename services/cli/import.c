@@ -8,8 +8,8 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "core/link.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 
 static const char from[] = "import-from=";
 

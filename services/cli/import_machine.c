@@ -11,8 +11,8 @@
 #include "core/machine.h"
 #include "import/format/ovf.h"
 #include "import/xml_read.h"
-#include "pure/codec.h"
-#include "pure/json_read.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/json_read.h"
 
 /* An archive from elsewhere must not name a file of this node through a link. */
 static enum atl_code find_image(const char *manifest, Atoll__Storage__V1__ImportDisk *disk,

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "core/text.h"
-#include "pure/base64.h"
-#include "pure/ssh_keys.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/ssh_keys.h"
 
 enum { INPUT_BYTES_MAX = 8 << 20 };
 

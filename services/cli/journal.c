@@ -6,7 +6,7 @@
 
 #include "atoll/node/v1/host.atl.h"
 #include "io/wait.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { CURSOR_MAX = 513 };
 

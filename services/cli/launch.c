@@ -15,9 +15,9 @@
 #include "cli.h"
 #include "io/random.h"
 #include "io/wait.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
 
 enum { ID_TRIES = 64, PASSWORD_LENGTH = 16 };
 #define ADDRESS_TIMEOUT (3 * ATL_MINUTE)

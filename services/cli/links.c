@@ -7,8 +7,8 @@
 #include "cli.h"
 #include "core/link.h"
 #include "core/outcome.h"
-#include "pure/json_read.h"
-#include "pure/upid.h"
+#include "pure/base/upid.h"
+#include "pure/formats/json_read.h"
 
 static bool wants_text(const struct cli_args *args)
 {

@@ -10,8 +10,8 @@
 #include "cli.h"
 #include "core/aliases.h"
 #include "core/everyday.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 enum { TIMEOUT_US = 450 * 1000 }; /* longest acceptable delay after a key press */
 

@@ -21,9 +21,9 @@
 #include "bus/bus.h"
 #include "bus/directory.h"
 #include "channel.h"
-#include "pure/audit.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/audit.h"
+#include "pure/codec/preview.h"
 
 struct local {
     const struct cli_args *args;

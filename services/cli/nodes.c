@@ -7,9 +7,9 @@
 #include "atoll/task/v1/task.atl.h"
 #include "cli.h"
 #include "core/guests.h"
-#include "pure/array.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 static enum atl_code fetch_list(const struct cli_transport *transport, const struct atl_rpc *rpc,
                                 const struct atl_param *params, size_t count, json_object **ret_list,

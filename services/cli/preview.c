@@ -4,7 +4,7 @@
 
 #include "cli.h"
 #include "core/units.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 static void add_item_time(json_object *item, const char *key, const char *words, struct atl_buf *out)
 {

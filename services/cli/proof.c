@@ -5,7 +5,7 @@
 
 #include "atoll/cluster/v1/proof.atl.h"
 #include "cli.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum atl_code cli_proof_confirm(const struct cli_args *args, const struct cli_transport *transport,
                                 struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)

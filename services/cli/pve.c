@@ -14,8 +14,8 @@
 #include "core/report.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/base64.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
+#include "pure/formats/base64.h"
 
 enum { PART_BYTES = 120 << 10, SOURCE_BYTES_MAX = 256 << 20 };
 

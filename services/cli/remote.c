@@ -8,9 +8,9 @@
 
 #include "channel.h"
 #include "io/fs.h"
-#include "pure/reason.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/reason.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 enum { ANSWER_MAX = 64 << 20 };
 #define CONNECT_TIMEOUT (10 * ATL_SECOND)

@@ -8,9 +8,9 @@
 #include "atoll/local/v1/local.atl.h"
 #include "cli.h"
 #include "io/process.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 
 bool cli_root_handles(const struct cli_args *args)
 {

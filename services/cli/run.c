@@ -14,8 +14,8 @@
 #include "core/everyday.h"
 #include "core/link.h"
 #include "core/view.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 static void print_error(const struct atl_error *err, const struct atl_errors *errors)
 {

@@ -13,7 +13,7 @@
 #include "cli.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "stream/console.h"
 
 struct site_transport {

@@ -11,8 +11,8 @@
 
 #include "atoll/task/v1/task.atl.h"
 #include "io/wait.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 
 void cli_find_folders(struct cli_args *args)
 {

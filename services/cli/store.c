@@ -13,7 +13,7 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "io/fs.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 enum { UNATTENDED_ROUNDS_MAX = 32 };
 

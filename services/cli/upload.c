@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "io/loop.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "stream/stream.h"
 
 enum { CHUNK = 256 << 10, STALL_S = 60, ACK_S = 600, LINE_SIZE = 601 };

@@ -11,9 +11,9 @@
 #include "io/fs.h"
 #include "io/handover.h"
 #include "io/wait.h"
-#include "pure/reason.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/reason.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 
 bool cli_volume_handles(const struct atl_rpc *rpc)
 {

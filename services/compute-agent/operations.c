@@ -4,7 +4,7 @@
 #include "backup/ct_backup.h"
 #include "ct/journal.h"
 #include "operation/rollback.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/volumes/operation.h"
 
 static enum atl_code settle_nothing(ATL_UNUSED struct compute_op *op, ATL_UNUSED struct atl_error *err)

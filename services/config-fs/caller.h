@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Returns the name of the program, or "". */
 const char *fs_caller_program(pid_t thread, struct atl_arena *arena);

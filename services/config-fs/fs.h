@@ -10,7 +10,7 @@
 #include "core/index.h"
 #include "core/names.h"
 #include "core/recent.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 #define FS_DEBUG_FILE ".debug"
 

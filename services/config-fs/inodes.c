@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static void attach_inode(struct fs_inodes *inodes, struct fs_inode *inode, const char *path)
 {

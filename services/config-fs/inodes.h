@@ -5,7 +5,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct fs_inode {
     char *path;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/names.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "session.h"
 #include "store.h"
 

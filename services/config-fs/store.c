@@ -9,8 +9,8 @@
 #include "atoll/store/v1/store.msg.h"
 #include "core/repeats.h"
 #include "io/log.h"
-#include "pure/codec.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/codec.h"
 #include "session.h"
 #include "tree/txn.h"
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "fs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 static const char *const guest_folders[] = {"lxc", "openvz", "qemu-server"};
 

@@ -18,7 +18,7 @@
 #include "io/process.h"
 #include "metrics/metrics.h"
 #include "mount/mount.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "sites/sites.h"
 #include "tree/drivers/backend_options.h"
 #include "view/status_relay.h"

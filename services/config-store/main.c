@@ -4,7 +4,7 @@
 #include "cluster/task.h"
 #include "config.h"
 #include "metrics/metrics.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 static struct config_service_options options = {.backend = {.kind = "sqlite"}};
 static const char *certificate_life;

@@ -7,8 +7,8 @@
 #include "atoll/qemu/v1/launch.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "io/crash.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 /* A container takes them plain, and a VM encoded. */
 static const char *format_keys(const struct fleet_job *job, bool for_container)

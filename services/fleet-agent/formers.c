@@ -2,8 +2,8 @@
 #include "agent.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { FORMERS_MAX = 2000, FORMERS_TRIES = 40 };
 

@@ -5,8 +5,8 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/cluster/v1/config.msg.h"
 #include "atoll/fleet/v1/fleet.msg.h"
-#include "pure/leader.h"
-#include "pure/text.h"
+#include "pure/access/leader.h"
+#include "pure/base/text.h"
 
 #define TERM           (10 * ATL_MINUTE) /* config-store then starts another leader */
 #define PASS_PERIOD    (2 * ATL_SECOND)

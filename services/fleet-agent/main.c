@@ -3,7 +3,7 @@
 #include "agent.h"
 #include "desktop/desktop.h"
 #include "kubernetes/cluster.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 ATL_ONESHOT_PROGRAM(program, fleet_agent);
 

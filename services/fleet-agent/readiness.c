@@ -5,7 +5,7 @@
 #include "atoll/ha/v1/ha.msg.h"
 #include "atoll/lxc/v1/sockets.msg.h"
 #include "atoll/qemu/v1/guest.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 #define COMMAND_LIMIT (30 * ATL_SECOND)

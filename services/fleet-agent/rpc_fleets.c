@@ -2,8 +2,8 @@
 #include "agent.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "desktop/desktop.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V1__ListRequest *in,
                                  struct atl_error *err)

@@ -2,7 +2,7 @@
 #include "agent.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "io/crash.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 enum { REPEATS_MAX = 2 };

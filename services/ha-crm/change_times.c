@@ -4,7 +4,7 @@
 
 #include "crm.h"
 #include "io/log.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static struct crm_change_time *find_change_time(struct crm *crm, const char *path)
 {

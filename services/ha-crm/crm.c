@@ -10,9 +10,9 @@
 #include "ha/times.h"
 #include "io/log.h"
 #include "io/random.h"
-#include "pure/fnv.h"
-#include "pure/replica_record.h"
-#include "pure/ties.h"
+#include "pure/base/fnv.h"
+#include "pure/guest/ties.h"
+#include "pure/storage/replica_record.h"
 #include "service/notify.h"
 
 enum { SOON_MS = 5, TXN_DEADLINE_MS = 5000 };

@@ -15,7 +15,7 @@
 #include "core/config.h"
 #include "core/disks.h"
 #include "ha/save.h"
-#include "pure/ties.h"
+#include "pure/guest/ties.h"
 #include "service/cluster.h"
 #include "service/service.h"
 #include "tree/authorizer.h"

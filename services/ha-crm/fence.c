@@ -8,7 +8,7 @@
 #include "ha/paths.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { OFF_S = 45, STATUS_S = 12, OUTPUT_MAX = 64 << 10 };
 enum { EXIT_ON = 0, EXIT_OFF = 2 }; /* exit statuses of a status query */

@@ -10,8 +10,8 @@
 #include "crm.h"
 #include "ha/paths.h"
 #include "io/random.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "tree/cache_text.h"
 #include "tree/txn.h"
 

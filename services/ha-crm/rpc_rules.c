@@ -4,7 +4,7 @@
 #include "atoll/ha/v1/ha.msg.h"
 #include "core/rules.h"
 #include "crm.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "tree/txn.h"
 
 /* Returns the rules of a file, each with its validation result in `errors`. */

@@ -10,7 +10,7 @@
 #include "ha/paths.h"
 #include "ha/shown.h"
 #include "ha/times.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 #include "tree/cache_ties.h"
 #include "tree/txn.h"
 

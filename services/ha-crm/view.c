@@ -10,8 +10,8 @@
 #include "crm.h"
 #include "ha/paths.h"
 #include "ha/settings.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "tree/cache_text.h"
 #include "tree/cache_ties.h"
 

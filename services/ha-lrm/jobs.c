@@ -8,8 +8,8 @@
 #include "atoll/task/v1/task.msg.h"
 #include "io/log.h"
 #include "lrm.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 #include "tree/cache_text.h"
 
 #define POLL  (200 * ATL_MS)

@@ -6,8 +6,8 @@
 #include "ha/paths.h"
 #include "io/log.h"
 #include "lrm.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 /* A later reply is ignored: the next attempt reads the tree again. */
 #define DEADLINE (1500 * ATL_MS)

@@ -17,7 +17,7 @@
 #include "io/log.h"
 #include "io/random.h"
 #include "lrm.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { SOON_MS = 3, LEAVE_S = 30, LEAVE_BUSY_S = 300 };
 

@@ -14,7 +14,7 @@
 #include "core/lrm.h"
 #include "ha/save.h"
 #include "ha/watchdog.h"
-#include "pure/network_change.h"
+#include "pure/config/network_change.h"
 #include "service/cluster.h"
 #include "service/service.h"
 #include "tree/authorizer.h"

@@ -7,9 +7,9 @@
 #include "bus/packed.h"
 #include "ha/votes.h"
 #include "lrm.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/stored_format.h"
+#include "pure/base/array.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/stored_format.h"
 
 #define DEADLINE (2 * ATL_SECOND)
 

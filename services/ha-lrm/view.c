@@ -8,9 +8,9 @@
 #include "ha/paths.h"
 #include "ha/settings.h"
 #include "lrm.h"
-#include "pure/codec.h"
-#include "pure/map.h"
-#include "pure/text.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "tree/cache_text.h"
 
 /* MOVE_MS: how long a node that is shutting down waits for its guests to migrate. */

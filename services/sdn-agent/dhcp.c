@@ -13,7 +13,7 @@
 
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "record.h"
 
 #define DNSMASQ_CAPABILITIES "-all,+net_admin,+net_bind_service,+net_raw"

@@ -9,8 +9,8 @@
 #include "core/zones/address.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/array.h"
-#include "pure/map.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
 #include "sdn.h"
 
 /* A message of DHCP (RFC 2131), and the places of its fields. */

@@ -3,7 +3,7 @@
 #ifndef SDN_PUSH_H
 #define SDN_PUSH_H
 
-#include "pure/warnings.h"
+#include "pure/formats/warnings.h"
 #include "service/service.h"
 #include "zones/zones.h"
 

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { FILE_MAX = 1 << 20 };
 

@@ -5,7 +5,7 @@
 #include "atoll/network/v1/lease.msg.h"
 #include "atoll/network/v1/network.msg.h"
 #include "bus/handlers.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "sdn.h"
 
 /* Warnings and staged changes quote host files, so they require Sys.Audit on the node. */

@@ -14,9 +14,9 @@
 #include "io/lock.h"
 #include "io/log.h"
 #include "lease_release.h"
-#include "pure/fnv.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/stored_format.h"
 #include "tree/cache_text.h"
 
 #define RECONCILE_PERIOD    (2 * ATL_SECOND)

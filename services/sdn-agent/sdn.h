@@ -89,7 +89,7 @@ struct sdn {
 void sdn_reconcile(struct sdn *sdn);
 void sdn_reconcile_soon(struct sdn *sdn);
 
-/* Returns the stored format of the tree; see pure/stored_format.h. */
+/* Returns the stored format of the tree; see pure/formats/stored_format.h. */
 uint32_t sdn_stored_format(const struct sdn *sdn);
 
 /* Reads the interfaces file into `file`, which starts zeroed. An unreadable file has no bridges. */

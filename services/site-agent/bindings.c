@@ -3,10 +3,10 @@
 
 #include "agent.h"
 #include "io/log.h"
-#include "pure/guest_identity.h"
-#include "pure/site_proof.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/stored_format.h"
 #include "tree/txn.h"
 
 /* The next review makes the remaining changes. */

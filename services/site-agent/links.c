@@ -3,8 +3,8 @@
 
 #include "agent.h"
 #include "io/log.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "tree/collection.h"
 
 struct follow_job {

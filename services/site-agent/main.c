@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "agent.h"
-#include "pure/site_proof.h"
-#include "pure/stored_format.h"
+#include "pure/access/site_proof.h"
+#include "pure/formats/stored_format.h"
 
 #define REVIEW_PERIOD (2 * ATL_SECOND)
 

@@ -8,8 +8,8 @@
 #include "atoll/site/v1/view.msg.h"
 #include "io/fs.h"
 #include "link/stream.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "task/request.h"
 
 #define CALL_TIMEOUT (80 * ATL_SECOND)

@@ -3,7 +3,7 @@
 
 #include "agent.h"
 #include "atoll/site/v1/site.atl.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 struct probe_op {
     struct atl_pool_job job;

@@ -3,8 +3,8 @@
 #include "atoll/site/v1/view.msg.h"
 #include "bus/handlers.h"
 #include "bus/packed.h"
-#include "pure/letters.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/letters.h"
 
 static void describe_settings(Atoll__Site__V1__SiteRow *row, const struct site_link *link,
                               const struct site_state *state, struct atl_arena *arena)

@@ -8,7 +8,7 @@
 #include "core/lun.h"
 #include "core/secrets.h"
 #include "drivers/mounted.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "storage.h"
 #include "task/request.h"
 #include "tree/cache_text.h"

@@ -15,7 +15,7 @@
 #include "disks/disks.h"
 #include "drivers/bin.h"
 #include "images/download.h"
-#include "pure/bin.h"
+#include "pure/guest/bin.h"
 #include "storage.h"
 #include "task/preview.h"
 #include "tools/source.h"

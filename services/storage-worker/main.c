@@ -15,8 +15,8 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
 #include "reuse.h"
 #include "service/service.h"
 

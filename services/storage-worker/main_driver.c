@@ -15,8 +15,8 @@
 #include "drivers/driver.h"
 #include "io/fs.h"
 #include "io/loop.h"
-#include "pure/storage_types.h"
-#include "pure/worker_error.h"
+#include "pure/storage/storage_types.h"
+#include "pure/storage/worker_error.h"
 #include "reuse.h"
 
 enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30, IDLE_MS = 20000 };

@@ -6,7 +6,7 @@
 #ifndef WORKER_REUSE_H
 #define WORKER_REUSE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* A driver with this variable in its environment has its socket as this descriptor. */
 #define WORKER_REUSE_VARIABLE "ATOLL_REUSE"

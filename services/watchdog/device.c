@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define SIMULATED "unix:"
 #define IDENTITY  "identity:"

@@ -10,7 +10,7 @@
 #define WATCHDOG_DEVICE_H
 
 #include "ha/watchdog.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct watchdog_device {
     int fd; /* -1: closed */

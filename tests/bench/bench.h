@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 static inline int bench_compare(const void *left, const void *right)
 {

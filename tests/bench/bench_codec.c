@@ -9,7 +9,7 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "bench.h"
 #include "json_peer.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { IN_ROUNDS = 2000, OUT_ROUNDS = 50, PASSES = 15, ROWS = 1000 };
 

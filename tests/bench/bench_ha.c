@@ -10,7 +10,7 @@
 
 #include "bench.h"
 #include "ha/times.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 #include "services/ha-crm/core/crm.h"
 
 enum { NODES = 64, LARGE = 10000, ROUNDS = 15, RULES = 200, GUESTS_MAX = 20000 };

@@ -20,7 +20,7 @@
 #include "bus/internal.h"
 #include "config_fixture.h"
 #include "json_peer.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "tree/cache.h"
 #include "tree/drivers/backend.h"
 #include "tree/txn.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "bus/bus.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 static const char *to; /* NULL: this node */
 

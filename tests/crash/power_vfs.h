@@ -5,7 +5,7 @@
 #ifndef POWER_VFS_H
 #define POWER_VFS_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* Registers the VFS "power" with an empty disk. The seed decides which sectors survive. */
 void power_vfs_start(uint64_t seed);

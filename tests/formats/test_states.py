@@ -21,7 +21,7 @@ from support.rest import Rest, gateway_answers, warnings_of
 from support.wait import wait_for
 
 STATES = Path(__file__).with_name("states")
-PRESENT = int(re.findall(r"#define ATL_STORED_FORMAT (\d+)", Path(TOP, "common/pure/stored_format.h").read_text())[0])
+PRESENT = int(re.findall(r"#define ATL_STORED_FORMAT (\d+)", Path(TOP, "common/pure/formats/stored_format.h").read_text())[0])
 FORMAT_FILE, COPY = ".state/format", f"backup/before-format-{PRESENT}"
 # Every start may write these.
 VOLATILE = re.compile(r"\.state/(directory|key|lock)/|(priv/)?authkey\.|nodes/[^/]+/pve-ssl\.")

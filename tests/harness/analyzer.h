@@ -1,6 +1,6 @@
 /* The path analyses of clang and gcc include this first. They would otherwise assume that atl_fail() can
  * return ATL_OK. */
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 #define ATL_KNOWN_FAILURE(function, err, code, ...)                                                          \
     __extension__({                                                                                          \

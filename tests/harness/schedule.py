@@ -29,7 +29,7 @@ MOUNT = ("services/config-fs/", CONFIG + "mount/", CONFIG + "core/mount/")
 DOWNLOAD = (STORAGE + "images/", STORAGE + "core/images/")
 CEPH = (STORAGE + "ceph/", "services/ceph-agent/", "services/storage-worker/ceph/")
 FIREWALL = ("services/sdn-agent/firewall/", "services/sdn-agent/core/firewall/", "services/sdn-agent/ports/",
-            "common/pure/firewall_")
+            "common/pure/config/firewall_")
 ZONES = ("services/sdn-agent/zones/", "services/sdn-agent/core/zones/")
 HOST = ("services/compute-agent/host/", "services/node-agent/")
 IDENTITY = (CONFIG + "identity/", CONFIG + "core/identity/", "tests/support/identity.py")
@@ -47,16 +47,16 @@ SHARES = (WORKER + "drivers/mount", WORKER + "core/mounts", STORAGE + "drivers/m
 BTRFS = (WORKER + "drivers/btrfs", WORKER + "core/subvolume", STORAGE + "drivers/btrfs")
 CHAINS = (STORAGE + "drivers/chain", STORAGE + "drivers/group")
 TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_move.c")
-REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/", "tests/support/references.py")
+REFERENCES = ("common/pure/config/marks", "common/pure/config/reference", CONFIG + "core/tree/", "tests/support/references.py")
 CHANGES = (CONFIG + "changes/", CONFIG + "core/changes/", "common/tree/txn")
 INSTALLER = ("deploy/image/", "tests/support/installer_")
 SITES = ("services/site-agent/", CONFIG + "sites/", CONFIG + "workers/", "tests/support/sites.py")
 KUBERNETES = ("services/fleet-agent/kubernetes/", "services/fleet-agent/core/kubernetes/", "tests/support/kubernetes")
 LIVES = ("tests/life/",)
 # A resident service starts node-agent, ceph-agent, site-worker and fleet-agent through these.
-ON_DEMAND = ("common/service/forward.", "common/service/oneshot", "common/service/periodic.", "common/pure/workers.",
-             "common/pure/leader.", "proto/atoll/api/v1/workers.proto", "tools/contract/workers.py")
-API_CLIENT = ("common/client/", "common/pure/remote.")
+ON_DEMAND = ("common/service/forward.", "common/service/oneshot", "common/service/periodic.", "common/pure/codec/workers.",
+             "common/pure/access/leader.", "proto/atoll/api/v1/workers.proto", "tools/contract/workers.py")
+API_CLIENT = ("common/client/", "common/pure/codec/remote.")
 CLUSTER_CORE = CONFIG + "core/cluster/"
 CLUSTER_FILES = (CLUSTER_CORE + "cluster_conf.", CLUSTER_CORE + "corosync_conf.")
 BACKUP_FRAME = (BACKUP + "backup.", BACKUP + "main.c")
@@ -93,12 +93,12 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.firewall": (WEB, "tests/web/test_firewall.py"),
     "web.first_day": (WEB, GATEWAY + "documents.", GATEWAY + "core/static."),
     "web.identity": (WEB, *IDENTITY),
-    "component.objects": ("common/pure/collection", "common/tree/collection", "services/config-store/tree/objects",
+    "component.objects": ("common/pure/config/collection", "common/tree/collection", "services/config-store/tree/objects",
                           "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
     "component.references": (*REFERENCES, "proto/"),
     "testbed.references": (*REFERENCES, CONFIG + "cluster/rpc_remove.c"),
     "component.bin": (COMPUTE + "bin/", COMPUTE + "core/bin/", COMPUTE + "guest/", STORAGE + "drivers/", STORAGE + "volumes/",
-                      "common/pure/bin.", "common/tree/bin.", "services/cli/bin.c"),
+                      "common/pure/guest/bin.", "common/tree/bin.", "services/cli/bin.c"),
     "component.changes": CHANGES,
     "testbed.all_backups": (STORAGE + "backup/rpc_inventory.c", COMPUTE + "bin/rpc_bring_back.c"),
     "testbed.guest_identity": (CONFIG + "core/tree/guest_identities.", CONFIG + "methods/rpc_store.c",
@@ -201,19 +201,19 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.vm_disks": VM,
     "component.vm_power": VM,
     "component.vm_settings": VM,
-    "component.all_backups": ("common/pure/former_guest.", "common/pure/retired.", COMPUTE + "bin/", COMPUTE + "core/bin/",
+    "component.all_backups": ("common/pure/guest/former_guest.", "common/pure/access/retired.", COMPUTE + "bin/", COMPUTE + "core/bin/",
                               STORAGE + "backup/", STORAGE + "core/inventory.", STORAGE + "remains/"),
-    "component.backup_defaults": ("common/pure/former_guest.", "common/pure/retention.", COMPUTE + "backup/",
+    "component.backup_defaults": ("common/pure/guest/former_guest.", "common/pure/storage/retention.", COMPUTE + "backup/",
                                   COMPUTE + "core/ct/backup.", STORAGE + "backup/", STORAGE + "core/prune.",
                                   "services/backup-agent/"),
-    "component.guest_identity": ("common/pure/guest_identity.", "common/pure/retention.", COMPUTE + "backup/",
+    "component.guest_identity": ("common/pure/codec/guest_identity.", "common/pure/storage/retention.", COMPUTE + "backup/",
                                  CONFIG + "core/tree/guest_identities.",
                                  STORAGE + "backup/"),
     "component.proof_clean_up": ("services/node-agent/proof/leftovers.c",),
-    "component.previews": ("common/pure/preview.", "common/task/", COMPUTE + "guest/", COMPUTE + "core/guest/reverts.",
+    "component.previews": ("common/pure/codec/preview.", "common/task/", COMPUTE + "guest/", COMPUTE + "core/guest/reverts.",
                            OPERATION, STORAGE + "tasks.c", STORAGE + "rpc_config.c", CONFIG + "core/tree/foreseen.",
                            "tools/contract/previews.py", "services/site-agent/recovery/preview.c"),
-    "component.letters": ("common/pure/letters.", "common/pure/codec_guest.c", CONFIG + "core/view/", OPERATION,
+    "component.letters": ("common/pure/formats/letters.", "common/pure/codec/codec_guest.c", CONFIG + "core/view/", OPERATION,
                           STORAGE + "drivers/dir"),
     "component.live_settings": (*VM, *CT, SDN + "ports/", "proto/atoll/qemu/", "proto/atoll/lxc/",
                                 "tests/component/live_cases.py", "tests/support/engine_state.py"),
@@ -221,7 +221,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.mtunnel": (COMPUTE + "migration/", COMPUTE + "core/migration/", STORAGE + "content/",
                           "services/site-agent/worker/"),
     "component.options": ("proto/atoll/cluster/v1/options.proto", "proto/atoll/ha/v1/ha.proto",
-                          "proto/atoll/node/v1/host.proto", "common/pure/cluster_options", COMPUTE + "guest/bandwidth",
+                          "proto/atoll/node/v1/host.proto", "common/pure/config/cluster_options", COMPUTE + "guest/bandwidth",
                           CONFIG + "methods/rpc_options.c", "services/node-agent/system/config.c"),
     "component.vm_snapshots": (*VM, OPERATION, STORAGE),
     "component.watchdog": ("services/watchdog/",),
@@ -268,13 +268,13 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.network_change": (SDN + "apply/host/", "services/ha-lrm/"),
     "testbed.first_boot": ("deploy/image/first_boot/", "deploy/image/installer/core/node.py"),
     "testbed.preconditions": MOVE,
-    "testbed.transfer_networks": (*MOVE, "common/pure/cluster_options", COMPUTE + "replica/volumes.c"),
+    "testbed.transfer_networks": (*MOVE, "common/pure/config/cluster_options", COMPUTE + "replica/volumes.c"),
     "testbed.rbd": (STORAGE + "worker/", "services/storage-worker/", *MOVE),
     "testbed.reach": (SDN, "tests/life/reach_"),
     "component.fleet_settings": ("services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                                  "proto/atoll/kubernetes/"),
     "component.fleet_updates": ("services/fleet-agent/", "proto/atoll/fleet/", "services/compute-agent/ct/rpc_sockets.c"),
-    "testbed.fleets": ("services/fleet-agent/", CONFIG + "workers/", CONFIG + "core/workers/", "common/pure/owner.h",
+    "testbed.fleets": ("services/fleet-agent/", CONFIG + "workers/", CONFIG + "core/workers/", "common/pure/access/owner.h",
                        *API_CLIENT, *ON_DEMAND),
     "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/site.c", "common/http/websocket.", *API_CLIENT, *ON_DEMAND),
     "testbed.recovery": (*SITES, COMPUTE + "backup/", "services/node-agent/proof/stage.c", *API_CLIENT),
@@ -327,9 +327,9 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_storage_faults": (*ZFS, *LVM, *SHARES, STORAGE + "worker/health.c"),
     "lab.lab_moves": (*TRANSFERS, STORAGE + "drivers/device_create.c"),
     "lab.lab_iscsi": (*ISCSI, WORKER + "drivers/rbd_kernel.c"),
-    "lab.lab_disks": (STORAGE + "disks/", WORKER + "disks/", WORKER + "core/disks/", "common/tool/disk", "common/pure/foreign"),
+    "lab.lab_disks": (STORAGE + "disks/", WORKER + "disks/", WORKER + "core/disks/", "common/tool/disk", "common/pure/base/foreign"),
     "lab.lab_guest_disks": (*ZFS, *LVM, PACKAGE + "node/guest-", COMPUTE + "core/vm/domxml_host.c"),
-    "lab.lab_zfs": (*ZFS, "common/tool/disk", "common/pure/foreign"),
+    "lab.lab_zfs": (*ZFS, "common/tool/disk", "common/pure/base/foreign"),
     "lab.lab_san": (*LVM, *CHAINS),
     "lab.lab_san_pair": (*LVM, *CHAINS),
     "lab.lab_life_zfs": (*ZFS, *LIVES),

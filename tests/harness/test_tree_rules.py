@@ -34,7 +34,7 @@ CLEAN_TREE: Files = {
     **{f"services/{name}/README.md": "" for name in ("cli", "ha-crm", "sdn-agent", "watchdog", "web")},
     **dict.fromkeys(("services/web/core/health.ts", "services/web/core/risks.ts", ALERTS), ""),
     **dict.fromkeys(("common/io/file.h", "common/bus/bus.h", "common/tests/fake.h", "services/ha-crm/crm.h"), HEAD),
-    "common/pure/storage_types.c": HEAD + '{.name = "dir"}, {.name = "nfs"}',
+    "common/pure/storage/storage_types.c": HEAD + '{.name = "dir"}, {.name = "nfs"}',
     # These files come close to an offence, or have the right to commit it.
     helpers.OLDER: f"# Made up.\n{OLDER_TEST} shell\n",
     OLDER_TEST: SHELL,

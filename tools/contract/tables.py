@@ -9,7 +9,7 @@ from typing import Any
 from errors import ContractError
 
 TOP = Path(__file__).resolve().parents[2]
-STORAGE_TYPES = "common/pure/storage_types.c"
+STORAGE_TYPES = "common/pure/storage/storage_types.c"
 CHECKS = "services/node-agent/core/check_table.h"
 ALERTS = "deploy/monitoring/alerts.yml"
 STRING = r'"(?:[^"\\]|\\.)*"'

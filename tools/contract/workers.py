@@ -1,4 +1,4 @@
-"""Checks the programs that start on demand, and writes their tables for common/pure/workers.h."""
+"""Checks the programs that start on demand, and writes their tables for common/pure/codec/workers.h."""
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -112,7 +112,7 @@ def add_worker(writer: Writer, contract: model.Contract, worker: Any) -> None:
 def files(contract: model.Contract) -> Iterator[tuple[str, str]]:
     check(contract)
     writer = Writer("workers")
-    header = [BANNER, "#ifndef ATL_GEN_WORKERS", "#define ATL_GEN_WORKERS", '#include "pure/workers.h"']
+    header = [BANNER, "#ifndef ATL_GEN_WORKERS", "#define ATL_GEN_WORKERS", '#include "pure/codec/workers.h"']
     for worker in contract.workers:
         add_worker(writer, contract, worker)
         each = " ".join(f"EACH({model.symbol('', service.full_name)})" for service in services_of(contract, worker))

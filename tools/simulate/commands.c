@@ -5,7 +5,7 @@
 #include "atoll/ha/v1/ha.msg.h"
 #include "atoll/ha/v1/state.msg.h"
 #include "ha/paths.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 #include "sim.h"
 
 enum { WORDS = 16 };

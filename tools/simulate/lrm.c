@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "atoll/ha/v1/state.msg.h"
-#include "pure/revision.h"
+#include "pure/base/revision.h"
 #include "sim.h"
 
 static const ProtobufCMessage *read_message(const struct sim_node *node, uint32_t key,

@@ -6,8 +6,8 @@
 
 #include "atoll/ha/v1/state.pb-c.h"
 #include "ha/times.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 enum {
     SIM_NODES = 16,

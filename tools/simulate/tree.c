@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "ha/paths.h"
-#include "pure/fnv.h"
-#include "pure/revision.h"
+#include "pure/base/fnv.h"
+#include "pure/base/revision.h"
 
 static void value_unref(struct sim_value *value)
 {

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from . import Offence, Tree
 from .programs import MESSAGE_TABLES
 
-STORAGE_TYPES = "common/pure/storage_types.c"
+STORAGE_TYPES = "common/pure/storage/storage_types.c"
 MESSAGE_KEYS = "message|errors?|exitstatus|reason|desc"
 COMPARISON = r"\b(?:str(?:case)?str|strn?(?:case)?cmp|atl_text_\w+)\(\s*"
 
@@ -22,7 +22,7 @@ def find_comparisons(tree: Tree, keys: str, other: str) -> Iterator[tuple[str, i
 def check_messages_from_json(tree: Tree) -> Iterator[Offence]:
     for name, line, _ in find_comparisons(tree, MESSAGE_KEYS, r'"[^"\n]+"|[A-Z]\w+'):
         if name not in MESSAGE_TABLES:
-            yield name, line, "decides by the wording of a message; use its reason, the task's outcome or pure/foreign.h"
+            yield name, line, "decides by the wording of a message; use its reason, the task's outcome or pure/base/foreign.h"
 
 
 def check_storage_types_from_json(tree: Tree) -> Iterator[Offence]:

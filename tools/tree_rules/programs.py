@@ -31,7 +31,7 @@ SHARED = {name: f"common/tool/{stem}" for stem, names in {
 AMBIGUOUS = {"zfs", "sendmail", "sv"}
 NAMED_AS_DATA = {
     ("qemu-system-x86_64", "services/compute-agent/core/vm/boot.c"),  # the description of a VM for libvirt
-    ("smartctl", "common/pure/smart.c"),  # a key of its report
+    ("smartctl", "common/pure/storage/smart.c"),  # a key of its report
     ("smartctl", "services/storage-worker/disks/survey.c"),  # the name of a process
 }
 # The first three only start another program. The others have no options or messages that are worth sharing.
@@ -39,7 +39,7 @@ EVERYWHERE = {"sh", "setpriv", "setsid", "rm", "install"}
 # The first word of these files' lists is a command of lvm, which worker_lvm_run() starts.
 LVM_COMMANDS = {"lvs", "vgs", "pvs"}
 
-MESSAGE_TABLES = ("common/pure/foreign.c", "common/pure/reason.c")
+MESSAGE_TABLES = ("common/pure/base/foreign.c", "common/pure/base/reason.c")
 # The variables that hold a message, besides the text of an error, which tools/check-tree itself covers.
 COMPARED_OUTPUT = re.compile(r"\b(?:str(?:case)?str|strn?(?:case)?cmp|atl_text_(?:is|begins|after|ends))\(\s*"
                              r"[\w.>-]*(?:message|warnings|errors|errors(?:\.|->)data|error_text|why|reason|cause),\s*"
@@ -90,7 +90,7 @@ def check_each_program_has_one_file(tree: Tree) -> Iterator[Offence]:
 def check_messages_are_compared_in_their_table(tree: Tree) -> Iterator[Offence]:
     for name, line, found in find_in_code(tree, COMPARED_OUTPUT):
         if name not in MESSAGE_TABLES and not (name in PARSERS and found[0].endswith(f'"{PARSERS[name]}"')):
-            yield name, line, "compares a message; add a row to pure/foreign.c, or use a reason"
+            yield name, line, "compares a message; add a row to pure/base/foreign.c, or use a reason"
 
 
 def check_locks_have_one_file(tree: Tree) -> Iterator[Offence]:

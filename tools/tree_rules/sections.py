@@ -9,7 +9,7 @@ WRITE_SECTIONS = (
     "services/sdn-agent/core/zones/frr.c",  # turns a message into a configuration, which it never stores
 )
 JUDGE_DELETE = (
-    "common/pure/collection_change.c",
+    "common/pure/config/collection_change.c",
     "services/compute-agent/core/ct/update.c",  # the settings of guests have their own released messages
     "services/compute-agent/vm/rpc_update.c",
 )
@@ -18,7 +18,7 @@ JUDGE_DELETE = (
 def check_sections_are_written_by_collections(tree: Tree) -> Iterator[Offence]:
     for name, line, _ in tree.search(r"\batl_sections_encode\(", ".c"):
         if not name.startswith(WRITE_SECTIONS):
-            yield name, line, "writes a section file by hand; use pure/collection.h"
+            yield name, line, "writes a section file by hand; use pure/config/collection.h"
 
 
 def check_deletions_have_one_wording(tree: Tree) -> Iterator[Offence]:
@@ -30,4 +30,4 @@ def check_deletions_have_one_wording(tree: Tree) -> Iterator[Offence]:
 def check_sdn_parses_no_addresses(tree: Tree) -> Iterator[Offence]:
     for name, line, _ in tree.search(r"\binet_(pton|ntop)\(\w", ".c"):
         if name.startswith("services/sdn-agent/"):
-            yield name, line, "converts an address by hand; use pure/ip.h"
+            yield name, line, "converts an address by hand; use pure/formats/ip.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "backup/format/pxar_records.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 struct item {
     char *name;

@@ -2,7 +2,7 @@
 #ifndef ATL_BACKUP_FORMAT_CHUNKER_H
 #define ATL_BACKUP_FORMAT_CHUNKER_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { ATL_PBS_CHUNKER_WINDOW = 64 };
 

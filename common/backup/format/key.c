@@ -5,7 +5,7 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 struct atl_pbs_digest atl_pbs_digest_of(const struct atl_pbs_key *key, const void *data, size_t size)
 {

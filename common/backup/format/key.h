@@ -2,8 +2,8 @@
 #ifndef ATL_BACKUP_FORMAT_KEY_H
 #define ATL_BACKUP_FORMAT_KEY_H
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_PBS_KEY_BYTES = 32,

@@ -2,7 +2,7 @@
 #ifndef ATL_BACKUP_FORMAT_KEY_TABLE_H
 #define ATL_BACKUP_FORMAT_KEY_TABLE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* SipHash-2-4. */
 uint64_t atl_siphash(uint64_t key0, uint64_t key1, const void *bytes, size_t size);

@@ -7,7 +7,7 @@
 
 #include "backup/format/blob.h"
 #include "backup/format/members.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static const char *const crypt_modes[] = {"none", "sign-only", "encrypt"};
 

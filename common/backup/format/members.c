@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "pure/json_strict.h"
+#include "pure/formats/json_strict.h"
 
 void atl_pbs_json_put_ptr(struct json_object **object)
 {

@@ -4,7 +4,7 @@
 
 #include <json-c/json.h> /* IWYU pragma: export */
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 void atl_pbs_json_put_ptr(struct json_object **object);
 #define ATL_PBS_JSON_AT_EXIT ATL_CLEANUP(atl_pbs_json_put_ptr)

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 #define OPTION_MAGIC    UINT64_C(0x49484156454f5054)
 #define SERVER_MAGIC    UINT64_C(0x4e42444d41474943)

@@ -2,7 +2,7 @@
 #ifndef ATL_BACKUP_FORMAT_NBD_H
 #define ATL_BACKUP_FORMAT_NBD_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum {
     ATL_NBD_OPTION_HEAD = 16,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "backup/format/pxar_records.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { VERSION = 2, HEADER_SIZE = 4, RULE_SIZE = 8 };
 

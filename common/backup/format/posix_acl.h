@@ -3,7 +3,7 @@
 #define ATL_BACKUP_FORMAT_POSIX_ACL_H
 
 #include "backup/format/pxar.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 #define ATL_POSIX_ACL_ACCESS  "system.posix_acl_access"
 #define ATL_POSIX_ACL_DEFAULT "system.posix_acl_default"

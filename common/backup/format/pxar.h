@@ -8,8 +8,8 @@
 #define ATL_BACKUP_FORMAT_PXAR_H
 
 #include "backup/format/key_table.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_PXAR_NAME_MAX = 4096,

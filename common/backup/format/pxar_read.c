@@ -5,7 +5,7 @@
 #include "backup/format/posix_acl.h"
 #include "backup/format/pxar.h"
 #include "backup/format/pxar_records.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { RECORD_MAX = 1 << 17, ATTRIBUTE_BYTES_MAX = 16 << 20, CHILDREN_MAX = 1 << 24 };
 #define OFFSET_MAX ((uint64_t)INT64_MAX)

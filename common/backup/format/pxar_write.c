@@ -5,8 +5,8 @@
 #include "backup/format/posix_acl.h"
 #include "backup/format/pxar.h"
 #include "backup/format/pxar_records.h"
-#include "pure/array.h"
-#include "pure/buf.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
 
 struct folder {
     char *path;

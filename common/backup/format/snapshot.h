@@ -2,8 +2,8 @@
 #ifndef ATL_BACKUP_FORMAT_SNAPSHOT_H
 #define ATL_BACKUP_FORMAT_SNAPSHOT_H
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_PBS_NAME_SIZE = 128,     /* an id or a file name, with the NUL */

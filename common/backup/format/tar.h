@@ -3,7 +3,7 @@
 #define ATL_BACKUP_FORMAT_TAR_H
 
 #include "backup/format/pxar.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* The first members of a container's archive. */
 #define ATL_TAR_CONFIG   "etc/vzdump/pct.conf"

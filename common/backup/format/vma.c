@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 enum {
     AT_VERSION = 4,

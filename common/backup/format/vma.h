@@ -6,8 +6,8 @@
 #ifndef ATL_BACKUP_FORMAT_VMA_H
 #define ATL_BACKUP_FORMAT_VMA_H
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_VMA_BLOCK = 4096,

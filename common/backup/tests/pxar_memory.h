@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "backup/format/pxar.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 static inline enum atl_code memory_write(void *user, const void *bytes, size_t size, struct atl_error *err)
 {

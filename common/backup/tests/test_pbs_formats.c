@@ -13,7 +13,7 @@
 #include "backup/format/manifest.h"
 #include "backup/format/members.h"
 #include "known.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 static struct atl_pbs_key key, other_key;
 static uint8_t iv[ATL_PBS_IV_BYTES];

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "etcd/etcd.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 #define LIMIT (60 * ATL_SECOND)
 

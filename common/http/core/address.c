@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { NETWORK_BYTES = 8 };
 

@@ -3,8 +3,8 @@
 #define ATL_HTTP_CORE_ADDRESS_H
 
 #include "http/core/head.h"
-#include "pure/error.h"
-#include "pure/ip.h"
+#include "pure/base/error.h"
+#include "pure/formats/ip.h"
 
 enum { ATL_HTTP_PROXIES_MAX = 64 };
 

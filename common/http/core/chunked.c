@@ -1,7 +1,7 @@
 /* Chunked bodies. */
 #include "http/core/chunked.h"
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { DIGITS_MAX = 16 };
 enum state { SIZE, BEFORE_EXTENSION, EXTENSION, AFTER_DATA, TRAILER_START, TRAILER };

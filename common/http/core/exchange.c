@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "http/core/chunked.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { HEAD_MAX = 65536 };
 

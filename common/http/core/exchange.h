@@ -5,7 +5,7 @@
 #ifndef ATL_HTTP_CORE_EXCHANGE_H
 #define ATL_HTTP_CORE_EXCHANGE_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 struct atl_http_outgoing {
     const char *method;

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { METHOD_MAX = 24, REASON_MAX = 480 };
 

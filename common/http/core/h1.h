@@ -6,7 +6,7 @@
 #define ATL_HTTP_CORE_H1_H
 
 #include "http/core/head.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* Progress of the search for the end of a head. All zero before the first byte of a request. */
 struct atl_http_h1_scan {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 static const struct atl_http_fault bad_target = {400, "bad request target"};
 static const struct atl_http_fault bad_length = {400, "bad Content-Length"};

@@ -2,8 +2,8 @@
 #ifndef ATL_HTTP_CORE_HEAD_H
 #define ATL_HTTP_CORE_HEAD_H
 
-#include "pure/arena.h"
-#include "pure/base.h"
+#include "pure/base/arena.h"
+#include "pure/base/base.h"
 
 enum { ATL_HTTP_HEADERS_MAX = 64, ATL_HTTP_HEAD_BYTES_MAX = 8192 };
 

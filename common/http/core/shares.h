@@ -8,7 +8,7 @@
 #ifndef ATL_HTTP_CORE_SHARES_H
 #define ATL_HTTP_CORE_SHARES_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum atl_http_pool {
     ATL_HTTP_POOL_OPEN,    /* requests, from the first byte of the head to the last of the answer */

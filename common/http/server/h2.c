@@ -5,8 +5,8 @@
 
 #include "http/core/h1.h"
 #include "http/server/internal.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum {
     FRAME_HEADER_BYTES = 9,

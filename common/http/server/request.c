@@ -4,7 +4,7 @@
 
 #include "http/core/h1.h"
 #include "http/server/internal.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 enum {
     KEPT_ARENA = 32 << 10, /* a spare request keeps memory up to here */

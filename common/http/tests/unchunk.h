@@ -3,7 +3,7 @@
 #define ATL_HTTP_TESTS_UNCHUNK_H
 
 #include "http/core/chunked.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* Offers `step` bytes at a time. Returns 200, the status of the fault, or 0 if the body is incomplete. */
 static inline int unchunk(const char *bytes, size_t size, size_t step, struct atl_buf *out)

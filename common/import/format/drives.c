@@ -8,7 +8,7 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "import/format/machine.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { BOOT_DISKS_MAX = 8 };
 

@@ -6,10 +6,10 @@
 #include <strings.h>
 
 #include "atoll/storage/v1/import.msg.h"
-#include "pure/codec.h"
-#include "pure/hardware.h"
-#include "pure/lines.h"
-#include "pure/utf8.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/utf8.h"
+#include "pure/guest/hardware.h"
 
 enum {
     NAME_LENGTH_MAX = 63,

@@ -3,8 +3,8 @@
 #define ATL_IMPORT_FORMAT_MACHINE_H
 
 #include "atoll/storage/v1/import.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum {
     ATL_MACHINE_DISKS_MAX = 41,

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum resource_type {
     PROCESSOR = 3,

@@ -4,8 +4,8 @@
 #include <strings.h>
 
 #include "import/format/ovf.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 enum { LIST_BYTES_MAX = 2000 };
 

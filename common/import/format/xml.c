@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 static const struct atl_xml *next_below(const struct atl_xml *top, const struct atl_xml *element)
 {

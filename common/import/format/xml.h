@@ -2,7 +2,7 @@
 #ifndef ATL_IMPORT_FORMAT_XML_H
 #define ATL_IMPORT_FORMAT_XML_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct atl_xml_attribute {
     const char *name;

@@ -4,7 +4,7 @@
 #include "atoll/storage/v1/import.atl.h"
 #include "import/format/ovf.h"
 #include "import/xml_read.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 #define ITEM(type, more) "<Item><rasd:ResourceType>" type "</rasd:ResourceType>" more "</Item>"
 #define CONTROLLER(type, id, model)                                                                          \

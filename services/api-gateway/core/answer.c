@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/codec_rows.h"
-#include "pure/json_write.h"
+#include "pure/codec/codec_rows.h"
+#include "pure/codec/json_write.h"
 
 static void add_code(const struct atl_coded_text *item, struct atl_buf *out)
 {

@@ -3,8 +3,8 @@
 #define GATEWAY_CORE_ANSWER_H
 
 #include "core/router.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
+#include "pure/base/buf.h"
+#include "pure/codec/codec.h"
 
 struct gateway_warnings {
     char *const *texts;

@@ -4,7 +4,7 @@
 #include <fnmatch.h>
 #include <string.h>
 
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 enum { COMMANDS_MAX = 100 };
 

@@ -4,10 +4,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/buf.h"
-#include "pure/text.h"
-#include "pure/ticket.h"
-#include "pure/url.h"
+#include "pure/access/ticket.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 static const char cookie_name[] = "PVEAuthCookie=";
 static const char token_name[] = "PVEAPIToken=";

@@ -2,7 +2,7 @@
 #ifndef GATEWAY_CORE_PACE_H
 #define GATEWAY_CORE_PACE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* All zero: nothing runs, and no answer was seen yet. */
 struct gateway_pace {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 const char *gateway_params_find(const struct gateway_params *params, const char *name)
 {

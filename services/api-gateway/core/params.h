@@ -5,7 +5,7 @@
 #define GATEWAY_CORE_PARAMS_H
 
 #include "core/router.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 struct gateway_params {
     struct atl_param *items;

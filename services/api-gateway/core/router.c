@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "http/core/head.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 struct node {
     const char *segment;    /* fixed text, or NULL for the parameter */

@@ -2,8 +2,8 @@
 #ifndef GATEWAY_CORE_ROUTER_H
 #define GATEWAY_CORE_ROUTER_H
 
-#include "pure/arena.h"
-#include "pure/contract.h"
+#include "pure/base/arena.h"
+#include "pure/codec/contract.h"
 
 enum { GATEWAY_SEGMENTS_MAX = 24, GATEWAY_PATH_PARAMS_MAX = 8 };
 

@@ -6,8 +6,8 @@
 #ifndef GATEWAY_CORE_SESSIONS_H
 #define GATEWAY_CORE_SESSIONS_H
 
-#include "pure/base.h"
-#include "pure/revision.h"
+#include "pure/base/base.h"
+#include "pure/base/revision.h"
 
 enum {
     GATEWAY_SESSIONS_MAX = 4096,

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 
 #define ASSETS "/assets/"
 #define MANUAL "/docs"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const int statuses[ATL_CODES] = {
     [ATL_OK] = 200,

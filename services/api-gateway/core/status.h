@@ -2,7 +2,7 @@
 #ifndef GATEWAY_CORE_STATUS_H
 #define GATEWAY_CORE_STATUS_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* The origin of an error. The same code maps to another status if no service answered. */
 enum gateway_origin {

@@ -3,7 +3,7 @@
 #ifndef GATEWAY_CORE_TUNNEL_H
 #define GATEWAY_CORE_TUNNEL_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { GATEWAY_TUNNEL_HEAD_MAX = 2048, GATEWAY_TUNNEL_TICKET_MAX = 512 };
 

@@ -29,7 +29,7 @@
 #include "atoll/store/v1/identity.pb-c.h"
 #include "bus/bus.h"
 #include "io/loop.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { ROWS_MAX = 10000, TOKEN_SIZE = 32 };
 

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "core/tunnel.h"
-#include "pure/console_ticket.h"
-#include "pure/websocket.h"
+#include "pure/access/console_ticket.h"
+#include "pure/formats/websocket.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "core/multipart.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

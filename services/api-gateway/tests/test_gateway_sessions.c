@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "core/sessions.h"
-#include "pure/throttle.h"
+#include "pure/base/throttle.h"
 
 static const uint8_t *key_of(uint32_t number, uint8_t key[GATEWAY_DIGEST_SIZE])
 {

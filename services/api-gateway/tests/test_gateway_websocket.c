@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/tunnel.h"
-#include "pure/console_ticket.h"
-#include "pure/websocket.h"
+#include "pure/access/console_ticket.h"
+#include "pure/formats/websocket.h"
 
 static enum atl_ws_event read_frames(const char *bytes, size_t size, struct atl_buf *data)
 {

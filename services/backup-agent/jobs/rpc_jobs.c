@@ -8,7 +8,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "jobs/jobs.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "task/request.h"
 
 /* Checks the storages of a job. It runs as root@pam, so its author must be allowed to manage them. */

@@ -7,8 +7,8 @@
 #include "core/jobs/settings.h"
 #include "core/jobs/turns.h"
 #include "jobs/jobs.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 struct vzdump_op {
     struct atl_task_reader *reader;

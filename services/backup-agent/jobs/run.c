@@ -15,8 +15,8 @@
 #include "core/jobs/mail.h"
 #include "core/jobs/schedule.h"
 #include "core/jobs/settings.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "service/notify.h"
 #include "task/undone.h"
 

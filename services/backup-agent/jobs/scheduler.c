@@ -10,9 +10,9 @@
 #include "io/scheduler.h"
 #include "io/zone.h"
 #include "jobs/jobs.h"
-#include "pure/fnv.h"
-#include "pure/job_state.h"
-#include "pure/pack.h"
+#include "pure/base/fnv.h"
+#include "pure/base/job_state.h"
+#include "pure/codec/pack.h"
 #include "service/notify.h"
 
 /* The scheduler looks at least this often, because the wall clock and the time zone can change. */

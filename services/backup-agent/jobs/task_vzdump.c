@@ -12,7 +12,7 @@
 #include "core/jobs/settings.h"
 #include "jobs/jobs.h"
 #include "jobs/run.h"
-#include "pure/archive_name.h"
+#include "pure/storage/archive_name.h"
 #include "task/undone.h"
 
 /* The backup of one guest. For the phases of the job, it has only `run` and `place`. */

@@ -9,7 +9,7 @@
 #include "backup/format/blob.h"
 #include "backup/master.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recover.h"
 
 enum { DEPTH_MAX = 2 * ATL_PBS_NAMESPACE_DEPTH_MAX + 3 };

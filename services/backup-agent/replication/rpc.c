@@ -7,7 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "io/zone.h"
-#include "pure/preview.h"
+#include "pure/codec/preview.h"
 #include "replication/replication.h"
 
 static enum atl_code require(struct backup_agent *agent, struct atl_request *request, const char *id,

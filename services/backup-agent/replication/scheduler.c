@@ -7,7 +7,7 @@
 #include "io/log.h"
 #include "io/scheduler.h"
 #include "io/zone.h"
-#include "pure/replica_record.h"
+#include "pure/storage/replica_record.h"
 #include "replication/replication.h"
 #include "service/notify.h"
 

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "atoll/replication/v1/replication.msg.h"
-#include "pure/array.h"
-#include "pure/pack.h"
-#include "pure/replica_record.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/storage/replica_record.h"
 #include "replication/replication.h"
 #include "tree/collection.h"
 

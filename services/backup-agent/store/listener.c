@@ -13,9 +13,9 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/audit.h"
-#include "pure/fnv.h"
-#include "pure/throttle.h"
+#include "pure/base/fnv.h"
+#include "pure/base/throttle.h"
+#include "pure/codec/audit.h"
 #include "store/stores.h"
 #include "tls/cert.h"
 

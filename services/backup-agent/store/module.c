@@ -12,8 +12,8 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "store/stores.h"
 
 enum { PASS_PERIOD_S = 2 };

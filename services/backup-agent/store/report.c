@@ -1,7 +1,7 @@
 /* Sends the notifications of sync jobs and verifications. */
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "service/notify.h"
 #include "store/stores.h"
 

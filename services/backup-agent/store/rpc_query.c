@@ -6,8 +6,8 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "core/store/deletion.h"
 #include "io/process.h"
-#include "pure/codec.h"
-#include "pure/preview.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/preview.h"
 #include "store/stores.h"
 
 #define USAGE_TIMEOUT     (15 * ATL_SECOND)

@@ -8,7 +8,7 @@
 #include "atoll/store/v1/identity.msg.h"
 #include "bus/handlers.h"
 #include "core/store/rights.h"
-#include "pure/assertion.h"
+#include "pure/access/assertion.h"
 #include "store/stores.h"
 
 #define CACHE_STEP (10 * ATL_MS)

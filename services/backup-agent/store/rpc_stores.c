@@ -5,7 +5,7 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "bus/handlers.h"
 #include "core/store/deletion.h"
-#include "pure/retention.h"
+#include "pure/storage/retention.h"
 #include "store/stores.h"
 #include "task/preview.h"
 #include "task/request.h"

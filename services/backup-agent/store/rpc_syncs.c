@@ -4,8 +4,8 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "store/stores.h"
 #include "task/request.h"
 

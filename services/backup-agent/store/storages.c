@@ -4,9 +4,9 @@
 
 #include "atoll/storage/v1/storage.atl.h"
 #include "core/jobs/file.h"
-#include "pure/backup_jobs.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/backup_jobs.h"
 #include "store/stores.h"
 
 struct atl_list backup_stores_find_storages(const struct backup_stores *stores, const char *store,

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/codec.h"
-#include "pure/json_write.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 
 static bool needs_manager(const char *prefix)
 {

@@ -3,7 +3,7 @@
 #define CEPH_CORE_COMMAND_H
 
 #include "atoll/ceph/v1/job.msg.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* An argument without a value is left out. */
 struct ceph_argument {

@@ -4,9 +4,9 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 struct reader {
     const char *rest;

@@ -4,8 +4,8 @@
 #define CEPH_CORE_CONF_H
 
 #include "atoll/ceph/v1/cluster.pb-c.h"
-#include "pure/acl.h"
-#include "pure/ceph.h"
+#include "pure/access/acl.h"
+#include "pure/storage/ceph.h"
 
 #define CEPH_MON_KEYRING "priv/ceph.mon.keyring"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/ip.h"
+#include "pure/formats/ip.h"
 
 bool ceph_network_has(const char *networks, const char *address)
 {

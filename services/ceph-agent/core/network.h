@@ -3,8 +3,8 @@
 #define CEPH_CORE_NETWORK_H
 
 #include "atoll/ceph/v1/job.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /*
  * True if the address is in one of the listed networks. Their host bits are ignored, and `address` may have a

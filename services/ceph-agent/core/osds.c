@@ -3,7 +3,7 @@
 
 #include "atoll/ceph/v1/osd.atl.h"
 #include "core/views.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 /* Each maps the id of an OSD to its part of a report. */
 struct indexes {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { ERASURE = 3, DEFAULT_PGS = 128, METADATA_PGS = 32 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/views.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* The hosts, size and usage of the OSDs that are marked "in". */
 struct space {

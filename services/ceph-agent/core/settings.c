@@ -3,8 +3,8 @@
 
 #include "atoll/ceph/v1/cluster.atl.h"
 #include "core/views.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
 
 /* The parameters of this message name and describe the flags. */
 static const struct atl_message *const flags = &atl_msg_ceph_v1_SetFlagsRequest;

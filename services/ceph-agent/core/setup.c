@@ -6,10 +6,10 @@
 #include "atoll/ceph/v1/cluster.msg.h"
 #include "core/network.h"
 #include "core/safety.h"
-#include "pure/array.h"
-#include "pure/digest.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/digest.h"
+#include "pure/formats/lines.h"
 
 enum { MONITORS = 3, PGS_PER_OSD = 100 };
 #define DISK_MIN_BYTES ((uint64_t)5 << 30) /* ceph-volume's limit */

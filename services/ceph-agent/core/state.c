@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const char *const prefixes[CEPH_TOPICS] = {[CEPH_STATUS] = "status",
                                                   [CEPH_HEALTH] = "health",

@@ -4,7 +4,7 @@
 
 #include "core/command.h"
 #include "core/conf.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 enum ceph_topic {
     CEPH_STATUS,

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/storage_types.h"
 
 enum atl_code ceph_storages_from_text(const char *text, size_t length, struct atl_arena *arena,
                                       struct ceph_storages *ret_storages, struct atl_error *err)

@@ -4,7 +4,7 @@
 #include "client.h"
 #include "core/safety.h"
 #include "io/random.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static enum atl_code write_conf(struct atl_oneshot *call, const Atoll__Ceph__V1__InitRequest *in,
                                 struct atl_error *err)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "client.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { LOG_LINES = 50 };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "bus/directory.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "rpc/checks.h"
 
 #define SURVEY_TIMEOUT ATL_MINUTE

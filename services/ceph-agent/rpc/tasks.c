@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "atoll/disk/v1/job.msg.h"
-#include "pure/array.h"
-#include "pure/format.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/format.h"
 #include "rpc/checks.h"
 #include "tasks/task.h"
 

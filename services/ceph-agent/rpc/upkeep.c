@@ -4,7 +4,7 @@
 
 #include "client.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static bool has_osds(const Atoll__Ceph__V1__Host *host)
 {

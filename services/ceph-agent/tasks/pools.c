@@ -4,7 +4,7 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/pool_commands.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "tasks/task.h"
 
 #define GUEST_USER "atoll" /* QEMU gets this key, so it must not be the admin's */

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "core/safety.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "task/undone.h"
 #include "task/wait.h"
 #include "tasks/task.h"

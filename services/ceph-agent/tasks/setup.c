@@ -3,7 +3,7 @@
 
 #include "core/setup.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tasks/task.h"
 
 struct setup_op {

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "core/safety.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "task/undone.h"
 #include "task/wait.h"
 

@@ -3,7 +3,7 @@
 #define CEPH_TASKS_TASK_H
 
 #include "client.h"
-#include "pure/preview.h"
+#include "pure/codec/preview.h"
 #include "tree/treelock.h"
 
 #define CEPH_START_TIMEOUT (10 * ATL_MINUTE)

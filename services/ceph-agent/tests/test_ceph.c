@@ -5,7 +5,7 @@
 #include "core/safety.h"
 #include "core/setup.h"
 #include "core/views.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 #define GIB ((uint64_t)1 << 30)
 

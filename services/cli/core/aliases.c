@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/link.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { WORDS_MAX = 12, HELP_COLUMN = 44 };
 

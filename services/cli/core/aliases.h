@@ -4,9 +4,9 @@
 
 #include "core/core.h"
 #include "core/forms.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 struct cli_aliases {
     const char *const *argv; /* argv[0], noun, verb and arguments for atoll; lives in the arena */

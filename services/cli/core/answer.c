@@ -8,8 +8,8 @@
 #include "core/core.h"
 #include "core/data.h"
 #include "core/link.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 static void add_data(const struct cli_args *args, json_object *data, const char *json, struct atl_buf *out)
 {

@@ -9,8 +9,8 @@
 #include "core/link.h"
 #include "core/suggest.h"
 #include "core/view.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum { VERB_WORDS_MAX = 4 }; /* as in tools/contract/commands.py */
 

@@ -6,10 +6,10 @@
 
 #include "core/data.h"
 #include "core/units.h"
-#include "pure/array.h"
-#include "pure/json_read.h"
-#include "pure/letters.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/letters.h"
 
 struct box_column {
     const char *name;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "atoll/ceph/v1/cluster.atl.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 #define MIB 1048576.0
 #define GIB 1073741824.0

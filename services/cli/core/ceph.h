@@ -3,8 +3,8 @@
 #ifndef CLI_CORE_CLI_CEPH_H
 #define CLI_CORE_CLI_CEPH_H
 
-#include "pure/buf.h"
-#include "pure/contract.h"
+#include "pure/base/buf.h"
+#include "pure/codec/contract.h"
 
 /* Returns false for another method, and appends nothing. */
 bool cli_ceph_text(const struct atl_rpc *rpc, const char *json, struct atl_buf *out);

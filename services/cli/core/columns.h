@@ -2,7 +2,7 @@
 #ifndef CLI_CORE_CLI_COLUMNS_H
 #define CLI_CORE_CLI_COLUMNS_H
 
-#include "pure/contract.h"
+#include "pure/codec/contract.h"
 
 /*
  * Spaces separate the columns, and those after "|" are optional. An object lists only its keys with a unit.

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
-#include "pure/array.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 static const struct {
     const char *other;

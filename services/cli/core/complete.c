@@ -8,7 +8,7 @@
 #include "core/everyday.h"
 #include "core/guests.h"
 #include "core/view.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 void cli_offer(struct atl_buf *out, const char *word, const char *typed)
 {

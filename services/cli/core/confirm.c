@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "core/core.h"
-#include "pure/upid.h"
+#include "pure/base/upid.h"
 
 static const char *value_of(const struct cli_args *args, const char *name, size_t length)
 {

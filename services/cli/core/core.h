@@ -6,11 +6,11 @@
 #define CLI_CORE_CLI_CORE_H
 
 #include "core/forms.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
-#include "pure/contract.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/contract.h"
 
 /* A command that calls another command's method with fixed parameters. It accepts only path parameters. */
 struct cli_shortcut {

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/array.h"
-#include "pure/json_read.h"
+#include "pure/base/array.h"
+#include "pure/formats/json_read.h"
 
 static int by_key(const void *a, const void *b)
 {

@@ -4,8 +4,8 @@
 
 #include <json-c/json.h>
 
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 struct cli_member {
     const char *key; /* NULL in a list */

@@ -3,8 +3,8 @@
 
 #include "atoll/backup/v1/inventory.atl.h"
 #include "atoll/cluster/v1/cluster.atl.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 const struct cli_everyday cli_everyday_commands[] = {
     {"list", NULL, "[TEXT]", "Lists the virtual machines and containers, or those with TEXT in their name.",

@@ -7,8 +7,8 @@
 
 #include "core/data.h"
 #include "core/units.h"
-#include "pure/json_read.h"
-#include "pure/worker_error.h"
+#include "pure/formats/json_read.h"
+#include "pure/storage/worker_error.h"
 
 #define MEMBERS_TITLE "\nMembership information\n----------------------\n"
 

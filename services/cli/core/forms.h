@@ -5,8 +5,8 @@
 #ifndef CLI_CORE_CLI_FORMS_H
 #define CLI_CORE_CLI_FORMS_H
 
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum cli_form {
     CLI_FORM_NONE, /* the table of atoll */

@@ -6,9 +6,9 @@
 #include "core/everyday.h"
 #include "core/suggest.h"
 #include "core/view.h"
-#include "pure/json_read.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
+#include "pure/formats/json_read.h"
 
 #define SEPARATORS ",; "
 

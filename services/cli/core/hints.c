@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/reason.h"
+#include "pure/base/reason.h"
 
 static const char *const hints[ATL_REASONS] = {
     [ATL_REASON_VM_IS_LOCKED] =

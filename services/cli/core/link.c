@@ -4,9 +4,9 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "pure/number.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 enum { EXEC_TIMEOUT_S = 30, SECONDS_MAX = 999999999 };
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/link.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { GIB_SHIFT = 30 };
 

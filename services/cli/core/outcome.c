@@ -6,8 +6,8 @@
 
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/volumes.atl.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 enum { EXIT_NO_GUEST = 2, EXIT_FAILED = 255 };
 

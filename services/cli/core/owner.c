@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum atl_code cli_mode_from_text(const char *text, uint32_t *ret_mode, struct atl_error *err)
 {

@@ -2,7 +2,7 @@
 #ifndef CLI_CORE_CLI_OWNER_H
 #define CLI_CORE_CLI_OWNER_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* Reads "644", "0644" or "0x1a4". Errors: ATL_E_INVALID for the parameter `perms`. */
 ATL_MUST_CHECK enum atl_code cli_mode_from_text(const char *text, uint32_t *ret_mode, struct atl_error *err);

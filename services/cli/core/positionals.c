@@ -7,7 +7,7 @@
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/qemu/v1/launch.atl.h"
 #include "core/core.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* A command that affects all guests of a node needs an explicit node name. */
 static bool acts_on_a_node(const struct atl_rpc *rpc)

@@ -2,8 +2,8 @@
 #ifndef CLI_CORE_CLI_REPORT_H
 #define CLI_CORE_CLI_REPORT_H
 
-#include "pure/buf.h"
-#include "pure/json_read.h"
+#include "pure/base/buf.h"
+#include "pure/formats/json_read.h"
 
 /* Returns the number of entries of a level in the whole report; NULL counts all. */
 int64_t cli_report_count(json_object *report, const char *level);

@@ -2,7 +2,7 @@
 #include "core/core.h"
 #include "core/everyday.h"
 #include "core/view.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { WIDTH_MIN = 40, NAME_WIDTH = 12, OPTIONS_SHOWN_MAX = 30 };
 

@@ -3,7 +3,7 @@
 
 #include "core/everyday.h"
 #include "core/view.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { WORD_MAX = 64, PREFIX_MIN = 3 };
 

@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "core/units.h"
-#include "pure/array.h"
-#include "pure/letters.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/letters.h"
 
 enum { COLUMNS_MAX = 96, CUT_MIN = 12, BETWEEN = 2 };
 

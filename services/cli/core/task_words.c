@@ -1,6 +1,6 @@
 /* Names the common types of tasks in words. */
 #include "core/view.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const char *find_words(const char *const rows[][2], size_t count, const char *type)
 {

@@ -4,10 +4,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/ssh_keys.h"
-#include "pure/url.h"
+#include "pure/base/buf.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/ssh_keys.h"
+#include "pure/formats/url.h"
 
 /* Empty input is an error, so that a failed command in a pipe does not clear a setting. */
 static char *decode_input(const void *bytes, size_t size, struct atl_warnings *warnings)

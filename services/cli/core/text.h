@@ -5,7 +5,7 @@
 #ifndef CLI_CORE_CLI_TEXT_H
 #define CLI_CORE_CLI_TEXT_H
 
-#include "pure/warnings.h"
+#include "pure/formats/warnings.h"
 
 /* Returns the value of a text option: the whole text, but a single line without its line end. */
 const char *cli_text_value(const void *bytes, size_t size, struct atl_warnings *warnings);

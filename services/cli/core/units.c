@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/view.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 const struct atl_field *cli_answer_field(const struct atl_message *message, const char *name)
 {

@@ -11,9 +11,9 @@
 #include "core/everyday.h"
 #include "core/suggest.h"
 #include "core/units.h"
-#include "pure/array.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 #define ITEM_SEPARATORS ",; "
 

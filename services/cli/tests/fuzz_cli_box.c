@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/box.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -4,8 +4,8 @@
 #include "core/everyday.h"
 #include "core/guests.h"
 #include "core/view.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 static const char guests_json[] =
     "[{'vmid':100,'name':'web','type':'qemu','node':'n1','status':'running','tags':'prod;shop','mem':1024,"

@@ -15,11 +15,11 @@
 #include "guest/repairs.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/archive_name.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/guest_identity.h"
-#include "pure/retention.h"
+#include "pure/base/array.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/storage/archive_name.h"
+#include "pure/storage/retention.h"
 #include "tool/mail.h"
 
 enum { LINES_MAX = 1000 };

@@ -9,7 +9,7 @@
 #include "ct/hooks.h"
 #include "guest/ha.h"
 #include "io/process.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { CONTENTS_BYTES_MAX = 2 << 20, DESCRIBE_LIMIT_S = 25, READERS_MAX = 32 };
 

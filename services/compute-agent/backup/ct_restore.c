@@ -21,9 +21,9 @@
 #include "guest/create.h"
 #include "guest/firewall.h"
 #include "io/random.h"
-#include "pure/pack.h"
-#include "pure/tags.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/guest/tags.h"
 
 enum { WARNINGS_MAX = 128 };
 

@@ -23,7 +23,7 @@
 #include "ct/helper/helper.h"
 #include "guest/crash.h"
 #include "io/fs.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { TAR_MAGIC_OFFSET = 257 };
 

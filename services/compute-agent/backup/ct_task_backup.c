@@ -25,7 +25,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 #include "task/undone.h"
 #include "tree/txn.h"
 

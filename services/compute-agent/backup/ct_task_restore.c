@@ -30,10 +30,10 @@
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
-#include "pure/firewall_path.h"
-#include "pure/guest_identity.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/firewall_path.h"
+#include "pure/storage/volid.h"
 #include "tree/txn.h"
 
 static bool is_new_volume(const char *slot, void *config)

@@ -15,7 +15,7 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/undone.h"
 
 enum { OUTPUT_MAX = 1 << 16, STEP_MS = 100, LOG_PERIOD_S = 30 };

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/archive_name.h"
+#include "pure/storage/archive_name.h"
 #include "task/undone.h"
 
 enum { DIGEST_BYTES = 32, DIGEST_DIGITS = 2 * DIGEST_BYTES, BLOCK_BYTES = 1 << 20, PROGRESS_BLOCKS = 256 };

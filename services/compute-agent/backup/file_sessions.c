@@ -14,7 +14,7 @@
 #include "ct/ct.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/digest.h"
+#include "pure/formats/digest.h"
 #include "vm/vm.h"
 
 enum { QUEUE_MAX = 16, PIECE_BYTES = 256 << 10 };

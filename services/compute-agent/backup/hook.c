@@ -9,8 +9,8 @@
 #include "backup/backup.h"
 #include "guest/hook.h"
 #include "io/process.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 enum { OUTPUT_MAX = 1 << 20, VARIABLES_MAX = 16 };
 #define HOOK_TIMEOUT (24 * 3600 * ATL_SECOND) /* a script may copy a whole archive */

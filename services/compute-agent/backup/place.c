@@ -12,7 +12,7 @@
 #include "backup/backup.h"
 #include "io/fs.h"
 #include "io/lock.h"
-#include "pure/archive_name.h"
+#include "pure/storage/archive_name.h"
 
 static enum atl_code ask_storage(struct atl_task *task, const struct atl_rpc *rpc,
                                  const ProtobufCMessage *request, struct atl_arena *arena,

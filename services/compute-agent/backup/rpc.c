@@ -6,7 +6,7 @@
 #include "backup/backup.h"
 #include "bus/handlers.h"
 #include "guest/guest.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/request.h"
 
 void compute_backup_task_reply(struct compute_agent *compute, struct atl_request *request, const char *type,

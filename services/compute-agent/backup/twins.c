@@ -5,10 +5,10 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "core/guest/guest.h"
-#include "pure/guest_identity.h"
-#include "pure/import_lock.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/import_lock.h"
 
 /* --- the owner --- */
 

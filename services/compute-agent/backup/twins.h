@@ -6,7 +6,7 @@
 #include "atoll/backup/v1/place.pb-c.h"
 #include "compute.h"
 #include "core/guest/twins.h" /* IWYU pragma: export */
-#include "pure/former_guest.h"
+#include "pure/guest/former_guest.h"
 
 /* The result borrows from the place. */
 struct atl_backup_owner compute_backup_owner_of(const Atoll__Backup__V1__BackupPlace *place);

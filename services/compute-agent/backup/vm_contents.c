@@ -7,9 +7,9 @@
 #include "backup/ct_backup.h"
 #include "backup/twins.h"
 #include "backup/vm_backup.h"
-#include "pure/archive_name.h"
-#include "pure/guest_identity.h"
-#include "pure/pack.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/codec/pack.h"
+#include "pure/storage/archive_name.h"
 
 enum { READERS_MAX = 32, OUTPUT_MAX = 2 << 20 };
 

@@ -13,8 +13,8 @@
 #include "backup/vm_backup.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
-#include "pure/codec.h"
-#include "pure/storage_types.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/storage_types.h"
 #include "task/undone.h"
 
 enum { RESULT_MAX = 1 << 20 };

@@ -12,8 +12,8 @@
 #include "guest/crash.h"
 #include "io/confine.h"
 #include "io/fs.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "tool/qemu.h"
 
 enum { FIRST_PASSED_FD = 3, ERRORS_MAX = 16384, LINE_MAX_BYTES = 4096 };

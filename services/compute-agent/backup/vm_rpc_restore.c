@@ -16,8 +16,8 @@
 #include "guest/create.h"
 #include "guest/firewall.h"
 #include "guest/ha.h"
-#include "pure/cluster_options.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/cluster_options.h"
 
 struct restore_op { /* in the request's arena */
     struct compute_vm_module *qemu;

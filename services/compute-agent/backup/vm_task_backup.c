@@ -10,7 +10,7 @@
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "io/fs.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 #include "task/undone.h"
 #include "tree/txn.h"
 

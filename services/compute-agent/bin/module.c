@@ -6,8 +6,8 @@
 #include "bin/bin.h"
 #include "bus/handlers.h"
 #include "guest/repairs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 /* --- the methods --- */
 

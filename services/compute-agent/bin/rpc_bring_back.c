@@ -11,9 +11,9 @@
 #include "bin/bin.h"
 #include "bus/handlers.h"
 #include "core/bin/former.h"
-#include "pure/lines.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/lines.h"
 
 struct bring_op { /* in the request's arena */
     struct compute_agent *compute;

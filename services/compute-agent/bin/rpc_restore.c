@@ -9,9 +9,9 @@
 #include "core/guest/twins.h"
 #include "guest/create.h"
 #include "io/random.h"
-#include "pure/lines.h"
-#include "pure/pack.h"
-#include "pure/retired.h"
+#include "pure/access/retired.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/lines.h"
 #include "vm/vm.h"
 
 /* The record of a retired id is written a little after that of the bin. */

@@ -4,7 +4,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bin/bin.h"
 #include "guest/guest.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 #include "task/request.h"
 #include "tree/txn_author.h"
 

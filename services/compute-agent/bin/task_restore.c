@@ -5,11 +5,11 @@
 #include "core/bin/belongings.h"
 #include "core/bin/text.h"
 #include "guest/crash.h"
-#include "pure/array.h"
-#include "pure/guest_identity.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/volid.h"
 
 struct return_op {
     const Atoll__Bin__V1__Work *spec;

@@ -9,9 +9,9 @@
 #include "check/module.h"
 #include "ct/ct.h"
 #include "io/fs.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 #include "vm/vm.h"
 
 enum { GUESTS_MAX = 32, REPLY_BYTES_MAX = 8 << 20 };

@@ -6,7 +6,7 @@
 #include "check/module.h"
 #include "ct/task.h"
 #include "io/fs.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "vm/task.h"
 
 const char *compute_check_reply_path(const char *run_dir, const struct atl_upid *task,

@@ -6,7 +6,7 @@
 #include "atoll/qemu/v1/console.pb-c.h"
 #include "console/console.h"
 #include "ct/ct.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/apt.h"
 #include "tool/lxc.h"
 #include "tool/unit.h"

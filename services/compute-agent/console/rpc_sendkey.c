@@ -5,7 +5,7 @@
 #include "atoll/qemu/v1/console.pb-c.h"
 #include "atoll/task/v1/common.msg.h"
 #include "console/console.h"
-#include "pure/foreign.h"
+#include "pure/base/foreign.h"
 #include "vm/vm.h"
 
 enum { KEY_MAX = 128 };

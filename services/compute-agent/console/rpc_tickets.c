@@ -8,7 +8,7 @@
 #include "atoll/qemu/v1/console.pb-c.h"
 #include "atoll/task/v1/common.msg.h"
 #include "console/console.h"
-#include "pure/console_ticket.h"
+#include "pure/access/console_ticket.h"
 #include "stream/console.h"
 #include "task/request.h"
 

@@ -12,7 +12,7 @@
 #include "console/console.h"
 #include "ct/ct.h"
 #include "io/random.h"
-#include "pure/console_ticket.h"
+#include "pure/access/console_ticket.h"
 #include "stream/tls.h"
 #include "task/request.h"
 

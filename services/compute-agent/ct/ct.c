@@ -21,8 +21,8 @@
 #include "io/process.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 struct compute_ct_hooks compute_ct_hooks;
 

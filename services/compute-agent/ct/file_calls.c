@@ -11,7 +11,7 @@
 
 #include "io/fs.h"
 #include "io/pool.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 /* The calls to one file system share a key, so that a share which hangs holds only one thread. */
 enum { THREADS = 32, QUEUE_MAX = 1 << 16, KEY_OF_DEVICES = 1 };

@@ -18,8 +18,8 @@
 #include "guest/ha.h"
 #include "guest/hook.h"
 #include "io/random.h"
-#include "pure/ssh_keys.h"
-#include "pure/tags.h"
+#include "pure/formats/ssh_keys.h"
+#include "pure/guest/tags.h"
 
 enum { STORES_MAX = 8 };
 

@@ -18,7 +18,7 @@
 #include "ct/ct.h"
 #include "guest/boot.h"
 #include "io/log.h"
-#include "pure/replica_record.h"
+#include "pure/storage/replica_record.h"
 #include "tree/txn.h"
 
 struct compute_ct_start_op {

@@ -8,7 +8,7 @@
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 #include "guest/owner.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 /* A list takes the counters that the last status push has read. */
 static const atl_ns listed_age_max = 10 * ATL_SECOND;

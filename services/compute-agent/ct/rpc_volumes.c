@@ -14,7 +14,7 @@
 #include "guest/target_storage.h"
 #include "io/log.h"
 #include "node/barrier.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "task/request.h"
 
 static const struct operation {

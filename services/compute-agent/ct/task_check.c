@@ -8,8 +8,8 @@
 #include "ct/helper/helper.h"
 #include "ct/task.h"
 #include "io/process.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 /* A range may span several lines of /etc/subuid. */
 static bool is_granted(const char *grants, uint64_t first, uint64_t count)

@@ -18,8 +18,8 @@
 #include "guest/task_volumes.h"
 #include "io/loop.h"
 #include "io/random.h"
-#include "pure/digest.h"
-#include "pure/volid.h"
+#include "pure/formats/digest.h"
+#include "pure/storage/volid.h"
 #include "task/undone.h"
 #include "task/wait.h"
 

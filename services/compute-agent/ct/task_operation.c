@@ -4,8 +4,8 @@
 #include "ct/journal.h"
 #include "guest/cleanup.h"
 #include "operation/rollback.h"
-#include "pure/number.h"
-#include "pure/volid.h"
+#include "pure/base/number.h"
+#include "pure/storage/volid.h"
 
 static enum atl_code read_file(struct compute_op *op, struct atl_error *err)
 {

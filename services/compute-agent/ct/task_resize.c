@@ -9,7 +9,7 @@
 #include "ct/journal.h"
 #include "guest/crash.h"
 #include "operation/resize.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct resize_op {
     struct compute_resize resize;

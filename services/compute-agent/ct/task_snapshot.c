@@ -10,7 +10,7 @@
 #include "io/loop.h"
 #include "operation/preview.h"
 #include "operation/rollback.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 
 /* --- freezing --- */
 

@@ -12,7 +12,7 @@
 #include "guest/cleanup.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 
 /* --- templates --- */
 

@@ -6,8 +6,8 @@
 #define COMPUTE_DRIVERS_DRIVER_H
 
 #include "core/vm/sample.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 struct compute_driver_options {
     const char *uri;       /* libvirt: "qemu:///system" */

@@ -18,8 +18,8 @@
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"
 #include "drivers/serial_agent.h"
-#include "pure/array.h"
-#include "pure/foreign.h"
+#include "pure/base/array.h"
+#include "pure/base/foreign.h"
 
 enum { KILL_MS = 1000 };
 

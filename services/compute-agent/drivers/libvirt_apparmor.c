@@ -11,7 +11,7 @@
 #include "drivers/procfs.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define PROFILE "/etc/apparmor.d/libvirt/libvirt-%s"
 

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_DRIVERS_LIBVIRT_START_H
 #define COMPUTE_DRIVERS_LIBVIRT_START_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* Returns libvirt's whole message of the last failed start, or NULL. */
 const char *compute_libvirt_start_failure(const void *self);

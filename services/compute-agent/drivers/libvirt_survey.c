@@ -8,7 +8,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "io/thread.h"
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { ANSWER_S = 3, NAME_SIZE = 64 };
 

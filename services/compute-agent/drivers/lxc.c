@@ -19,8 +19,8 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
-#include "pure/buf.h"
-#include "pure/fnv.h"
+#include "pure/base/buf.h"
+#include "pure/base/fnv.h"
 
 enum { START_LIMIT_S = 120, UNPACK_LIMIT_S = 3600, STOP_LIMIT_S = 60, GROW_LIMIT_S = 3600, POLL_MS = 100 };
 enum { MONITOR_PATIENCE_S = 5 };

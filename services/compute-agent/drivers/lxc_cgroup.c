@@ -9,7 +9,7 @@
 
 #include "drivers/lxc.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Returns "" if the file is unreadable. That is normal: controllers are optional, and the files disappear
  * when the container stops. */

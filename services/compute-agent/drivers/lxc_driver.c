@@ -4,7 +4,7 @@
 #include <dirent.h>
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static enum atl_code real_open(const char *run_dir, bool agent, uint32_t fakes,
                                struct compute_ct_host *ret_host, struct atl_error *err)

@@ -17,7 +17,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
-#include "pure/mount_table.h"
+#include "pure/formats/mount_table.h"
 #include "tool/ext4.h"
 
 #define EXT4_RESIZE _IOW('f', 16, uint64_t) /* EXT4_IOC_RESIZE_FS; Debian 12 has no header for it */

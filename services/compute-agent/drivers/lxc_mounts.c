@@ -8,7 +8,7 @@
 #include "drivers/lxc.h"
 #include "io/fs.h"
 #include "io/quota.h"
-#include "pure/mount_table.h"
+#include "pure/formats/mount_table.h"
 
 enum { TABLE_MAX_BYTES = 16 << 20 };
 

@@ -14,7 +14,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { FREEZE_LIMIT_S = 60 };
 

@@ -14,7 +14,7 @@
 
 #include "drivers/stalls.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 int64_t compute_now_ms(void)
 {

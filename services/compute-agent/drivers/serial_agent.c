@@ -11,7 +11,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/random.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { SYNC_MS = 1800, LINE_BYTES_MAX = 4 << 20, CHUNK_BYTES = 4096 };
 /* No JSON contains this byte. It resets the agent's parser, and precedes the answer to the handshake. */

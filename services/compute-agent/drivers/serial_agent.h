@@ -2,7 +2,7 @@
 #ifndef COMPUTE_DRIVERS_SERIAL_AGENT_H
 #define COMPUTE_DRIVERS_SERIAL_AGENT_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /*
  * Sends a JSON command to the socket of the port and waits for the answer, which the caller frees. QEMU

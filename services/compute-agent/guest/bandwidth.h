@@ -3,7 +3,7 @@
 #define COMPUTE_GUEST_BANDWIDTH_H
 
 #include "compute.h"
-#include "pure/cluster_options.h"
+#include "pure/config/cluster_options.h"
 
 /*
  * Returns the limit in KiB/s; 0 means none. wanted_kib_s is the request's limit, or negative if it has none.

@@ -25,7 +25,7 @@
 #include "guest/ha.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "tree/cache_text.h"
 
 enum { GUESTS_MAX = 4096, BOOT_ID_MAX = 64, DELAY_MAX_S = 300 };

@@ -7,9 +7,9 @@
 #include "atoll/start/v1/check.msg.h"
 #include "core/vm/config.h"
 #include "guest/task_ports.h"
-#include "pure/array.h"
-#include "pure/import_lock.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/guest/import_lock.h"
 
 void compute_check_done(struct compute_check *check)
 {

@@ -7,7 +7,7 @@
 
 #include "atoll/start/v1/check.pb-c.h"
 #include "guest/task.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
 
 /* The findings of one task, which may check several guests. */
 struct compute_check {

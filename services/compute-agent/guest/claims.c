@@ -3,8 +3,8 @@
 
 #include "compute.h"
 #include "guest/firewall.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/stored_format.h"
 #include "tree/cache_text.h"
 
 struct claim_walk {

@@ -3,7 +3,7 @@
 #define COMPUTE_GUEST_CREATE_H
 
 #include "guest/guest.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { COMPUTE_GUEST_RESERVE_S = 10 }; /* deadline of the transaction that reserves an id */
 
@@ -37,7 +37,7 @@ struct compute_guest_create_options {
  * Creates the guest's file from `text`, which must have a lock, starts the create task and answers
  * the request with its UPID. If the task cannot start, deletes the file unless it has changed.
  * Errors in the answer: ATL_E_EXISTS the id is in use; ATL_E_DENIED no such pool, or the id is
- * retired (pure/retired.h), or has volumes or backups of others; ATL_E_UNAVAILABLE the search for them
+ * retired (pure/access/retired.h), or has volumes or backups of others; ATL_E_UNAVAILABLE the search for them
  * failed.
  */
 void compute_guest_create(const struct compute_guest_create_options *options, const struct atl_buf *text);

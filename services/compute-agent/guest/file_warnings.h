@@ -3,7 +3,7 @@
 #define COMPUTE_GUEST_FILE_WARNINGS_H
 
 #include "compute.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* text: the file after a change; NULL: the current file. */
 void compute_warn_about_file(const struct compute_agent *compute, struct atl_request *request, uint32_t vmid,

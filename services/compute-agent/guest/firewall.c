@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/firewall_path.h"
-#include "pure/firewall_switches.h"
-#include "pure/stored_format.h"
+#include "pure/config/firewall_path.h"
+#include "pure/config/firewall_switches.h"
+#include "pure/formats/stored_format.h"
 #include "tree/txn.h"
 
 static struct atl_fw_file *parse_rules(uint32_t vmid, const char *rules, struct atl_arena *arena)

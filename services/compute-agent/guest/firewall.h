@@ -5,7 +5,7 @@
 #include "compute.h"
 #include "guest/task.h"
 
-/* Returns the stored format of the tree; see pure/stored_format.h. */
+/* Returns the stored format of the tree; see pure/formats/stored_format.h. */
 uint32_t compute_stored_format(const struct compute_agent *compute);
 
 /* Returns the rules of a backup (may be NULL) with the present switches of the guest, if its firewall is on.

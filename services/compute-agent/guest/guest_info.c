@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 struct compute_guest_info_table {
     compute_guest_info_fn *read;

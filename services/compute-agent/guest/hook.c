@@ -7,7 +7,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/check.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { OUTPUT_MAX = 64 << 10 };
 #define HOOK_TIMEOUT (40 * ATL_SECOND)

@@ -4,7 +4,7 @@
 
 #include "compute.h"
 #include "guest/task.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum compute_hook_phase { COMPUTE_PRE_START, COMPUTE_POST_START, COMPUTE_PRE_STOP, COMPUTE_POST_STOP };
 

@@ -7,9 +7,9 @@
 #include "core/guest/schedule.h"
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
-#include "pure/cluster_options.h"
-#include "pure/replica_record.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/cluster_options.h"
+#include "pure/storage/replica_record.h"
 #include "task/wait.h"
 
 enum { DAY_SECONDS = 24 * 3600 };

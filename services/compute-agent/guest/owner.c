@@ -1,7 +1,7 @@
 /* The owners of this node's guests; see owner.h. */
 #include "guest/owner.h"
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static void add_owner_file(const char *path, const struct atl_file *file, void *owners)
 {

@@ -1,9 +1,9 @@
-/* The owners of this node's guests (pure/guest_owner.h), from the tree cache. */
+/* The owners of this node's guests (pure/guest/guest_owner.h), from the tree cache. */
 #ifndef COMPUTE_GUEST_OWNER_H
 #define COMPUTE_GUEST_OWNER_H
 
 #include "guest/guest.h"
-#include "pure/guest_owner.h"
+#include "pure/guest/guest_owner.h"
 
 struct atl_guest_owners compute_guest_read_owners(const struct compute_agent *compute,
                                                   struct atl_arena *arena);

@@ -2,7 +2,7 @@
 #include "guest/purge.h"
 
 #include "atoll/backup/v1/purge.msg.h"
-#include "pure/references.h"
+#include "pure/config/references.h"
 #include "task/preview.h"
 #include "task/undone.h"
 #include "tree/txn.h"

@@ -7,9 +7,9 @@
 #include "core/ct/helper_spec.h"
 #include "core/guest/claims.h"
 #include "guest/firewall.h"
-#include "pure/firewall_file.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/firewall_file.h"
+#include "pure/formats/stored_format.h"
 #include "tree/cache_text.h"
 
 static struct atl_tag_policy read_policy(const struct atl_file *file, struct atl_arena *arena)

@@ -8,10 +8,10 @@
 
 #include "atoll/pool/v1/pool.msg.h"
 #include "atoll/storage/v1/remains.msg.h"
-#include "pure/firewall_path.h"
-#include "pure/fnv.h"
-#include "pure/guest_identity.h"
-#include "pure/retired.h"
+#include "pure/access/retired.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/firewall_path.h"
 #include "tree/txn.h"
 
 enum { LOCK_TTL_MS = 60000 };

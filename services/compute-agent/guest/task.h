@@ -4,7 +4,7 @@
 
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/guest/guest.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 #include "task/task.h"
 #include "tree/cache.h"
 #include "tree/treelock.h"
@@ -39,7 +39,7 @@ ATL_MUST_CHECK enum atl_code compute_guest_write_file(struct compute_guest_task 
                                                       const struct atl_buf *text, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_guest_delete_file(struct compute_guest_task *guest,
                                                        struct atl_error *err);
-/* Writes the file and claims an identity (pure/guest_identity.h). NULL keeps the present one. */
+/* Writes the file and claims an identity (pure/codec/guest_identity.h). NULL keeps the present one. */
 ATL_MUST_CHECK enum atl_code compute_guest_write_with_identity(struct compute_guest_task *guest,
                                                                const char *text, const char *identity,
                                                                struct atl_error *err);
@@ -53,8 +53,8 @@ ATL_MUST_CHECK enum atl_code compute_guest_write_both(const struct compute_guest
                                                       struct atl_error *err);
 /*
  * Deletes the file of a guest that was complete. If something with its id remains, the same transaction
- * retires the id (pure/retired.h). purges_jobs: the caller removes the id from the backup jobs.
- * former: the guest's line for that record (pure/former_guest.h), or NULL.
+ * retires the id (pure/access/retired.h). purges_jobs: the caller removes the id from the backup jobs.
+ * former: the guest's line for that record (pure/guest/former_guest.h), or NULL.
  */
 ATL_MUST_CHECK enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs,
                                                   const char *former, struct atl_error *err);

@@ -3,8 +3,8 @@
 
 #include "core/bin/text.h"
 #include "guest/preview.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 enum { RECENT_BACKUP_S = 7 * 24 * 3600 };
 

@@ -8,9 +8,9 @@
 #include "core/ct/slots.h"
 #include "core/vm/backup.h"
 #include "guest/preview.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 enum { OPENED_BACKUPS_MAX = 4 };
 #define SEARCH_TIME (15 * ATL_SECOND) /* the preview must answer also while a backup server hangs */

@@ -6,7 +6,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/wait.h"
-#include "pure/replica_record.h"
+#include "pure/storage/replica_record.h"
 
 enum { WAIT_MS = 500, STOP_TRIES = 600, RESERVE_MAX_BYTES = 1 << 30 };
 

@@ -8,7 +8,7 @@
 #include "io/fs.h"
 #include "local/module.h"
 #include "local/task.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "vm/vm.h"
 
 /* Fails the request unless the guest is on this node. */

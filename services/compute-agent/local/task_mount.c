@@ -21,7 +21,7 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "local/task.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 /* Scripts expect the mounts here. */

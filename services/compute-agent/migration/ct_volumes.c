@@ -7,7 +7,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "migration/task_ct.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { WAIT_MS = 500, CANCEL_TRIES = 60 };
 

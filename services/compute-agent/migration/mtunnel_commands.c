@@ -11,8 +11,8 @@
 #include "guest/firewall.h"
 #include "guest/task_volumes.h"
 #include "migration/mtunnel.h"
-#include "pure/firewall_path.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
+#include "pure/config/firewall_path.h"
 #include "tree/txn.h"
 
 enum { QUERY_S = 5, RESTART_S = 8, FIREWALL_BYTES_MAX = 256 << 10 };

@@ -11,7 +11,7 @@
 #include "io/fs.h"
 #include "io/handover.h"
 #include "migration/mtunnel.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "task/wait.h"
 
 enum { BLOCK_BYTES = 256 << 10, PIPE_BYTES = 1 << 20, RESULT_BYTES_MAX = 4096 };

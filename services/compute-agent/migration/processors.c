@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "atoll/qemu/v1/migrate.atl.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "vm/processor.h"
 
 /* No guest has this id. It limits the probes to one thread. */

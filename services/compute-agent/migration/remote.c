@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "guest/task_volumes.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { HEX_SIZE = 2 * ATL_STREAM_TOKEN + 1 };
 static_assert((int)ATL_STREAM_TOKEN == (int)ATL_STREAM_FINGERPRINT, "both are written alike");

@@ -16,8 +16,8 @@
 #include "guest/ha.h"
 #include "io/log.h"
 #include "migration/module.h"
-#include "pure/cluster_options.h"
-#include "pure/storage_map.h"
+#include "pure/config/cluster_options.h"
+#include "pure/storage/storage_map.h"
 
 enum { SHUTDOWN_S = 180 };
 

@@ -8,7 +8,7 @@
 #include "core/migration/nodes.h"
 #include "ct/ct.h"
 #include "migration/module.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/cache_text.h"
 #include "tree/cache_ties.h"
 

@@ -17,7 +17,7 @@
 #include "io/random.h"
 #include "migration/module.h"
 #include "migration/mtunnel.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/request.h"
 
 enum atl_code compute_mtunnel_check_storage(const struct compute_agent *compute, struct atl_request *request,

@@ -12,10 +12,10 @@
 #include "ct/ct.h"
 #include "io/random.h"
 #include "migration/mtunnel.h"
-#include "pure/cluster_options.h"
-#include "pure/guest_identity.h"
-#include "pure/hardware.h"
-#include "pure/tags.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/cluster_options.h"
+#include "pure/guest/hardware.h"
+#include "pure/guest/tags.h"
 #include "vm/vm.h"
 
 struct admission {

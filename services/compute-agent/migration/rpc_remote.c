@@ -18,7 +18,7 @@
 #include "guest/ha.h"
 #include "migration/module.h"
 #include "migration/remote.h"
-#include "pure/storage_map.h"
+#include "pure/storage/storage_map.h"
 #include "task/request.h"
 #include "vm/vm.h"
 

@@ -16,8 +16,8 @@
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/task_ct.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 #include "task/undone.h"
 
 #define ARRIVE_TIME (15 * ATL_SECOND) /* for the target's cache to see the new guest */

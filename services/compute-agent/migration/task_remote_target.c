@@ -2,7 +2,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "migration/module.h"
 #include "migration/remote.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 
 static enum atl_code receive_volume(struct compute_guest_task *task, struct compute_remote_guest *guest,
                                     const Atoll__Remote__V1__IncomingRequest *incoming, size_t index,

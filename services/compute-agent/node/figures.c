@@ -11,7 +11,7 @@
 #include "core/node/host_info.h"
 #include "drivers/stalls.h"
 #include "io/fs.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum { INTERFACES_MAX_BYTES = 16 << 20 };
 

@@ -7,9 +7,9 @@
 #include "atoll/store/v1/status.msg.h"
 #include "core/guest/guest.h"
 #include "io/log.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/pack.h"
 
 enum { TASKS_MAX = 64, UPTIME_STEP_S = 30, REST_PER_WORK = 300 };
 

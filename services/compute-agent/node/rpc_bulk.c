@@ -15,7 +15,7 @@
 #include "core/vm/config.h"
 #include "guest/boot.h"
 #include "guest/ha.h"
-#include "pure/drain.h"
+#include "pure/base/drain.h"
 
 struct selected_guest {
     const Atoll__Store__V1__GuestStatus *row;

@@ -20,8 +20,8 @@
 #include "node/bulk.h"
 #include "node/figures.h"
 #include "node/power.h"
-#include "pure/digest.h"
-#include "pure/resolver.h"
+#include "pure/formats/digest.h"
+#include "pure/formats/resolver.h"
 #include "service/service.h"
 #include "tls/cert.h"
 

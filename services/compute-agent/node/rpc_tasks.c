@@ -11,8 +11,8 @@
 #include "node/barrier.h"
 #include "node/push.h"
 #include "node/waits.h"
-#include "pure/reason.h"
-#include "pure/text.h"
+#include "pure/base/reason.h"
+#include "pure/base/text.h"
 #include "task/request.h"
 
 enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };

@@ -14,7 +14,7 @@
 #include "atoll/task/v1/task.msg.h"
 #include "core/guest/guest.h"
 #include "node/bulk.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "task/undone.h"
 #include "task/wait.h"
 

@@ -4,7 +4,7 @@
 #include "atoll/guest/v1/journal.msg.h"
 #include "guest/crash.h"
 #include "io/wait.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 
 enum { SETTLE_TRIES = 120 };
 

@@ -8,7 +8,7 @@
 #include "guest/keep_current.h"
 #include "guest/preview.h"
 #include "operation/rollback.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 
 static bool has_volid(const char *const *volumes, const char *volid)
 {

@@ -8,7 +8,7 @@
 #include "core/vm/disks.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "replica/replica.h"
 
 static const atl_ns lock_within = 60 * ATL_MINUTE; /* the holder may apply a large difference */

@@ -15,7 +15,7 @@
 #include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "replica/replica.h"
 #include "task/wait.h"
 #include "tool/qemu_img.h"

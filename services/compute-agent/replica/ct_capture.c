@@ -14,7 +14,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "replica/replica.h"
 
 #define SNAPSHOT "atoll_replication_in_progress"

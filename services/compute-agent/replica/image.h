@@ -5,7 +5,7 @@
 #ifndef COMPUTE_REPLICA_IMAGE_H
 #define COMPUTE_REPLICA_IMAGE_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { COMPUTE_REPLICA_CLUSTER_BYTES = 1 << 16 };
 

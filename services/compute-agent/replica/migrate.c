@@ -5,7 +5,7 @@
 #include "atoll/replication/v1/replica.msg.h"
 #include "core/vm/disks.h"
 #include "migration/task_vm_source.h"
-#include "pure/storage_map.h"
+#include "pure/storage/storage_map.h"
 #include "replica/replica.h"
 #include "task/wait.h"
 

@@ -8,7 +8,7 @@
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/replica/plan.h"
 #include "io/block_digest.h"
-#include "pure/replica_record.h"
+#include "pure/storage/replica_record.h"
 #include "replica/hooks.h"
 #include "replica/image.h"
 

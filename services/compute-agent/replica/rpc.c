@@ -14,7 +14,7 @@
 #include "io/log.h"
 #include "io/random.h"
 #include "migration/hooks.h"
-#include "pure/cluster_options.h"
+#include "pure/config/cluster_options.h"
 #include "replica/replica.h"
 #include "task/spool.h"
 #include "task/unlisted.h"

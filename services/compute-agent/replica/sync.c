@@ -11,9 +11,9 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/random.h"
-#include "pure/guest_identity.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/storage/volid.h"
 #include "replica/replica.h"
 
 /* Completes an interrupted run on the target, and forgets the disks that the target has lost. */

@@ -11,7 +11,7 @@
 #include "core/ct/volume.h"
 #include "core/vm/backup.h"
 #include "ct/lxc-files/files.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 
 enum { TEXT_BYTES_MAX = 65536, PATTERN_BYTES_MAX = 64, VMID = 101 };
 

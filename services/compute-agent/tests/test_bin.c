@@ -3,8 +3,8 @@
 
 #include "atoll/bin/v1/record.msg.h"
 #include "core/bin/text.h"
-#include "pure/array.h"
-#include "pure/cluster_options.h"
+#include "pure/base/array.h"
+#include "pure/config/cluster_options.h"
 
 static void only_an_explicit_zero_turns_the_bin_off(void **state)
 {

@@ -10,7 +10,7 @@
 #include "core/ct/stat.h"
 #include "core/ct/volume.h"
 #include "core/node/host_info.h"
-#include "pure/resolver.h"
+#include "pure/formats/resolver.h"
 
 static const char base[] = "arch: amd64\ncores: 1\nhostname: ct\nmemory: 512\n"
                            "mp0: local:101/vm-101-disk-1.raw,mp=/srv,size=4G\n"

@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "core/migration/ct.h"
-#include "pure/storage_map.h"
+#include "pure/storage/storage_map.h"
 
 static struct atl_arena arena;
 

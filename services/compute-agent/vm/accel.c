@@ -20,8 +20,8 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/text.h"
-#include "pure/warning_files.h"
+#include "pure/base/text.h"
+#include "pure/config/warning_files.h"
 #include "tool/qemu.h"
 #include "vm/vm.h"
 

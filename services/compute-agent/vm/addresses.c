@@ -10,7 +10,7 @@
 #include "atoll/network/v1/lease.atl.h"
 #include "atoll/network/v1/lease.msg.h"
 #include "guest/guest.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 #include "vm/vm.h"
 
 enum { AGENT_TIMEOUT_S = 2, UPTIME_MIN_S = 5 };

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/vm/backup.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/qmp.h"
 
 enum atl_code compute_vm_copy_bitmap(struct compute_vm_task *worker, const struct compute_bitmap_copy *copy,

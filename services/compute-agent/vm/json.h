@@ -4,7 +4,7 @@
 
 #include <json-c/json.h>
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 static inline void compute_json_free(struct json_object **json)
 {

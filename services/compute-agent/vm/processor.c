@@ -11,8 +11,8 @@
 
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "io/process.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 #include "tool/qemu.h"
 #include "tool/qmp.h"
 #include "vm/qmp.h"

@@ -7,7 +7,7 @@
 
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/qemu.h"
 
 /* "QEMU emulator version 7.2.22 (Debian ...)" -> "7.2.22" */

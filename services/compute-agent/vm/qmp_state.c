@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "io/wait.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
 

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "guest/preview.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
+#include "pure/codec/pack.h"
 
 #define ANSWER_WITHIN (28 * ATL_SECOND)
 

@@ -8,8 +8,8 @@
 #include <json-c/json.h>
 #include <stdatomic.h>
 
-#include "pure/base64.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
+#include "pure/formats/base64.h"
 #include "vm/vm.h"
 
 enum { COMPUTE_AGENT_TIMEOUT_S = 5, COMPUTE_AGENT_LONG_TIMEOUT_S = 20 };

@@ -15,8 +15,8 @@
 #include "guest/ha.h"
 #include "guest/preview.h"
 #include "io/log.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "vm/hooks.h"
 
 /* --- shared --- */

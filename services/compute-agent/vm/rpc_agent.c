@@ -5,9 +5,9 @@
 #include "atoll/qemu/v1/guest.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "bus/handlers.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 #include "vm/exits.h"
 #include "vm/query.h"
 

@@ -3,7 +3,7 @@
 
 #include "atoll/qemu/v1/guest.msg.h"
 #include "atoll/task/v1/common.msg.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 #include "vm/query.h"
 
 /* libvirt limits one answer of the agent to 4 MiB. READ_MAX keeps the base64 form within one bus message. */

@@ -6,7 +6,7 @@
 #include "bus/handlers.h"
 #include "core/vm/cloudinit.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/task.h"
 #include "vm/vm.h"
 

@@ -11,10 +11,10 @@
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 #include "guest/owner.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "vm/vm.h"
 
 struct view { /* shared by list and status */

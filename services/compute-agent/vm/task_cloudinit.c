@@ -11,7 +11,7 @@
 #include "guest/hook.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/qemu_img.h"
 #include "vm/task.h"
 

@@ -3,7 +3,7 @@
 #include "core/vm/efi_keys.h"
 #include "core/vm/efi_store.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/hooks.h"
 #include "vm/task.h"
 

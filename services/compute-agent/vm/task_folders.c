@@ -9,7 +9,7 @@
 #include <sys/xattr.h>
 
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/task.h"
 
 enum { GROUPS_MAX = 256 };

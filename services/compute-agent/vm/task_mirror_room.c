@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "guest/task_volumes.h"
-#include "pure/storage_types.h"
+#include "pure/storage/storage_types.h"
 
 /* A thin pool that gets the zeros of one or more mirrors. */
 struct compute_mirror_room {

@@ -6,7 +6,7 @@
 #include "core/hardware/names.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/qemu.h"
 #include "vm/qemu_version.h"
 #include "vm/task.h"

@@ -1,7 +1,7 @@
 /* Connects the network interfaces of a running VM. */
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "vm/task.h"
 
 Atoll__Network__V1__PortsRequest *compute_vm_task_ports(struct compute_vm_task *worker,

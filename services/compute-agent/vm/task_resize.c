@@ -6,7 +6,7 @@
 #include "core/vm/disks.h"
 #include "guest/crash.h"
 #include "operation/resize.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "vm/bitmaps.h"
 #include "vm/task.h"
 

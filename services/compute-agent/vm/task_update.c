@@ -12,9 +12,9 @@
 #include "guest/preview.h"
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 #include "task/wait.h"
 #include "vm/task.h"
 

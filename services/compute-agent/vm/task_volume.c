@@ -17,10 +17,10 @@
 #include "core/vm/disks.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
-#include "pure/array.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
+#include "pure/storage/volid.h"
 #include "vm/task.h"
 
 static const uint64_t cloudinit_bytes = UINT64_C(4) << 20;

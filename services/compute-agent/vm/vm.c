@@ -16,7 +16,7 @@
 #include "node/figures.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "vm/exits.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hooks.h"

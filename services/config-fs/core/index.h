@@ -2,7 +2,7 @@
 #ifndef FS_CORE_INDEX_H
 #define FS_CORE_INDEX_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum fs_kind { FS_ABSENT, FS_FILE, FS_FOLDER, FS_LINK, FS_STATUS };
 

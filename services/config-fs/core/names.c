@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 bool fs_path_is_draft(const char *path)
 {

@@ -2,7 +2,7 @@
 #ifndef FS_CORE_NAMES_H
 #define FS_CORE_NAMES_H
 
-#include "pure/mount_paths.h"
+#include "pure/guest/mount_paths.h"
 
 /* Returns whether the name is that of the temporary file of `sed -i`. */
 bool fs_path_is_draft(const char *path);

@@ -1,7 +1,7 @@
 /* A small ring of paths; see recent.h. */
 #include "core/recent.h"
 
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 static size_t index_of(const struct fs_recent *recent, uint64_t path)
 {

@@ -2,7 +2,7 @@
 #ifndef FS_CORE_RECENT_H
 #define FS_CORE_RECENT_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { FS_RECENT_MAX = 256 };
 

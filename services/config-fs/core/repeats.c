@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/map.h"
-#include "pure/text.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
 
 /* Returns the section's number and the key, or NULL if the line is no plain setting. */
 static const char *key_of(const char *line, size_t section, struct atl_arena *arena)

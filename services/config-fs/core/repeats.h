@@ -2,7 +2,7 @@
 #ifndef FS_CORE_REPEATS_H
 #define FS_CORE_REPEATS_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* Removes each `key: value` line that a later one of its section repeats. Raw `lxc.*` keys may repeat. */
 void fs_drop_repeated_keys(struct atl_buf *text);

@@ -9,10 +9,10 @@
 
 #include "core/changes/blank.h"
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/big_endian.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/base/big_endian.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 
 enum { ID_SIZE = 20, ROW_OVERHEAD = 128, PAGE_ROWS = 256, PAGE_BYTES = 512 << 10 };
 

@@ -3,8 +3,8 @@
 #define CONFIG_CHANGES_DATABASE_H
 
 #include "core/changes/entry.h"
-#include "pure/acl.h"
-#include "pure/error.h"
+#include "pure/access/acl.h"
+#include "pure/base/error.h"
 
 /* The oldest entries go when all together, with their indexes, pass this size. */
 enum { CONFIG_RECORD_BYTES_MAX = 32 << 20 };

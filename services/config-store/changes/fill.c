@@ -5,10 +5,10 @@
 #include "atoll/changes/v1/changes.msg.h"
 #include "atoll/store/v1/directory.atl.h"
 #include "changes/internal.h"
-#include "pure/array.h"
-#include "pure/backoff.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/backoff.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 #define FIRST_PAUSE    (100 * ATL_MS)
 #define LONGEST_PAUSE  (15 * ATL_SECOND)

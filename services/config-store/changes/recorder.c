@@ -6,8 +6,8 @@
 #include "changes/internal.h"
 #include "core/changes/kinds.h"
 #include "io/log.h"
-#include "pure/array.h"
-#include "pure/codec.h"
+#include "pure/base/array.h"
+#include "pure/codec/codec.h"
 
 #define FOREIGN_COMMIT_DELAY (100 * ATL_MS)
 enum { DELAYED_BYTES_MAX = 256 << 10 };

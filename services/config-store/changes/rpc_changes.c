@@ -6,7 +6,7 @@
 #include "changes/internal.h"
 #include "core/changes/kinds.h"
 #include "core/changes/undo.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { LIST_LIMIT = 100, LIST_BYTES_MAX = 6 << 20 };
 

@@ -4,7 +4,7 @@
 #include "atoll/firewall/v1/common.atl.h"
 #include "changes/internal.h"
 #include "core/changes/undo.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "view/view.h"
 
 struct undo_op { /* lives as long as the request */

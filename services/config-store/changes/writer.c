@@ -8,8 +8,8 @@
 #include "core/changes/blank.h"
 #include "io/log.h"
 #include "io/pool.h"
-#include "pure/array.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/codec/pack.h"
 
 enum { QUEUED_BYTES_MAX = 8 << 20, SCANS_MAX = 256 };
 

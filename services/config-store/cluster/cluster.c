@@ -20,7 +20,7 @@
 #include "core/tree/ops.h"
 #include "identity/rpc_realms.h"
 #include "io/log.h"
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 #include "view/view.h"
 #include "workers.atl.h"
 

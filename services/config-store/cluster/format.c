@@ -9,9 +9,9 @@
 #include "core/migrations/migrations.h"
 #include "io/log.h"
 #include "io/random.h"
-#include "pure/leader.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/access/leader.h"
+#include "pure/base/text.h"
+#include "pure/formats/stored_format.h"
 
 #define CALL_DEADLINE (30 * ATL_SECOND)
 enum { RETRY_TICKS = 2, FAILURE_TICKS = 60 };

@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 #include "core/cluster/cluster_conf.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 #define CONFIG_CLUSTER_FILE "cluster.conf"
 /* Holds the generation of shared secrets that this node uses (cluster/secrets/secrets.h). */

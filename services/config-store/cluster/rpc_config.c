@@ -10,7 +10,7 @@
 #include "cluster/internal.h"
 #include "core/cluster/backup.h"
 #include "ha/paths.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "task/request.h"
 #include "view/view.h"
 

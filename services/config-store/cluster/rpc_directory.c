@@ -5,8 +5,8 @@
 #include "bus/directory.h"
 #include "bus/handlers.h"
 #include "config.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "tree/retry.h"
 
 enum { TRIES_MAX = 5 };

@@ -4,9 +4,9 @@
 #include "cluster/internal.h"
 #include "core/tree/removed.h"
 #include "ha/paths.h"
-#include "pure/array.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "tree/request_author.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)

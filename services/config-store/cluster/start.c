@@ -13,8 +13,8 @@
 #include "cluster/tree_file.h"
 #include "core/cluster/joining.h"
 #include "io/log.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "tree/drivers/etcd_move.h"
 #include "tree/retry.h"
 

@@ -4,8 +4,8 @@
 
 #include "atoll/events/v1/events.msg.h"
 #include "events/internal.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum {
     ANSWER_BYTES = 128 << 10,

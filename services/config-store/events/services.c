@@ -6,7 +6,7 @@
 #include "atoll/events/v1/events.msg.h"
 #include "events/internal.h"
 #include "io/fs.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 #define POLL_DEADLINE (4 * ATL_SECOND)
 

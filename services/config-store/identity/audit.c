@@ -13,7 +13,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/pool.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "view/view.h"
 
 #define NODE_DEADLINE (20 * ATL_SECOND)

@@ -11,7 +11,7 @@
 #include "io/pool.h"
 #include "io/process.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum {
     THREADS = 2,

@@ -6,7 +6,7 @@
 #define CONFIG_IDENTITY_CHECKER_H
 
 #include "io/loop.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { CONFIG_HASH_MAX = 256, CONFIG_PASSWORD_MAX = 128 };
 

@@ -9,7 +9,7 @@
 #include "core/migrations/migrations.h"
 #include "identity/identity.h"
 #include "io/process.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { CALLS_PER_REALM = 8 };
 

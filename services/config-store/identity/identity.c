@@ -20,7 +20,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/random.h"
-#include "pure/assertion.h"
+#include "pure/access/assertion.h"
 
 enum { RSA_BITS = 2048 };
 

@@ -5,9 +5,9 @@
 #include "config.h"
 #include "core/identity/signed.h"
 #include "identity/checker.h"
-#include "pure/assertion.h"
-#include "pure/throttle.h"
-#include "pure/ticket.h"
+#include "pure/access/assertion.h"
+#include "pure/access/ticket.h"
+#include "pure/base/throttle.h"
 
 #define CONFIG_TICKET_KEY "priv/authkey.key"
 #define CONFIG_TICKET_PUB "authkey.pub"

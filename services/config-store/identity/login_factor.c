@@ -8,10 +8,10 @@
 #include "identity/helper.h"
 #include "identity/identity.h"
 #include "identity/login.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/url.h"
 
 /* Clients read the JSON between this text and the next colon. */
 #define CHALLENGE_PREFIX "PVE:!tfa!"

@@ -7,7 +7,7 @@
 #include "core/identity/spelling.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 struct directory_op { /* lives as long as the request */
     config_check_fn *fn;

@@ -10,7 +10,7 @@
 #include "identity/password.h"
 #include "identity/rpc_factors.h"
 #include "io/random.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 struct add_op { /* lives as long as the request */
     struct config_service *config;

@@ -9,7 +9,7 @@
 #include "core/identity/secrets.h"
 #include "identity/identity.h"
 #include "io/log.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "tree/file_edit.h"
 
 static void reply_assertion(struct config_service *config, struct atl_request *request,

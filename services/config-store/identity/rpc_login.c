@@ -12,8 +12,8 @@
 #include "identity/shadow.h"
 #include "io/log.h"
 #include "member/member.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
 #include "tree/file_edit.h"
 
 static void log_failure(const struct config_login *login, const char *why)

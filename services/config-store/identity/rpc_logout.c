@@ -3,7 +3,7 @@
 
 #include "identity/identity.h"
 #include "identity/rpc_users.h"
-#include "pure/logouts.h"
+#include "pure/access/logouts.h"
 #include "tree/file_edit.h"
 
 static bool end_session(struct config_edit *edit, const void *params)

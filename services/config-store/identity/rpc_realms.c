@@ -8,7 +8,7 @@
 #include "bus/handlers.h"
 #include "identity/factor_files.h"
 #include "identity/helper.h"
-#include "pure/url.h"
+#include "pure/formats/url.h"
 #include "tree/objects.h"
 
 /* --- showing --- */

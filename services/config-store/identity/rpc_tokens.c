@@ -6,8 +6,8 @@
 #include "identity/identity.h"
 #include "identity/rpc_users.h"
 #include "io/random.h"
-#include "pure/collection.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
 #include "tree/file_edit.h"
 
 static char *dup_or_null(struct atl_arena *arena, const char *text)

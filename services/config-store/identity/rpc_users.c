@@ -10,9 +10,9 @@
 #include "identity/helper.h"
 #include "identity/identity.h"
 #include "identity/password.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
-#include "pure/warnings.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/warnings.h"
 #include "tree/file_edit.h"
 
 void config_report_users(struct config_service *config, struct atl_request *request,

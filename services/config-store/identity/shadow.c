@@ -12,7 +12,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define HELPER_DEADLINE (10 * ATL_SECOND)
 #define RETRY_DELAY     (5 * ATL_SECOND)

@@ -11,7 +11,7 @@
 #include "io/random.h"
 #include "io/scheduler.h"
 #include "io/zone.h"
-#include "pure/ticket.h"
+#include "pure/access/ticket.h"
 
 enum { PERIOD_S = 60 };
 

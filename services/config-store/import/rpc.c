@@ -17,9 +17,9 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/random.h"
-#include "pure/base64.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/base64.h"
 #include "task/request.h"
 
 enum { PART_BYTES = 120 << 10, ENTRIES_MAX = 5000, KEPT_S = 3600 };

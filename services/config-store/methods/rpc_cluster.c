@@ -13,9 +13,9 @@
 #include "core/tree/options.h"
 #include "core/view/notes.h"
 #include "core/view/warnings.h"
-#include "pure/array.h"
-#include "pure/stored_format.h"
-#include "pure/upid.h"
+#include "pure/base/array.h"
+#include "pure/base/upid.h"
+#include "pure/formats/stored_format.h"
 #include "view/view.h"
 
 static void handle_version(struct config_service *config, struct atl_request *request,

@@ -6,7 +6,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "cluster/cluster.h"
 #include "core/tree/faults.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 #include "tree/cache_text.h"
 
 static void warn_about_file(struct atl_request *request, const char *path, const void *bytes, size_t size)

@@ -11,8 +11,8 @@
 #include "config.h"
 #include "ha/paths.h"
 #include "methods/rpc_files.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum {
     WATCHERS_MAX = 1024,

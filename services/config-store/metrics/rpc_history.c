@@ -6,9 +6,9 @@
 #include "bus/handlers.h"
 #include "core/metrics/history.h"
 #include "metrics/metrics.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
+#include "pure/base/array.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
 #include "view/view.h"
 
 enum { RUNNING_MAX = 2, READS_MAX = 256, OUTPUT_MAX = 1 << 20, FIXED_ARGUMENTS = 9 };

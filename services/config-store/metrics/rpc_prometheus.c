@@ -8,7 +8,7 @@
 #include "core/metrics/health.h"
 #include "events/events.h"
 #include "metrics/metrics.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "view/view.h"
 
 enum { TEXT_MAX_BYTES = 15 << 20 };

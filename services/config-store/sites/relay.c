@@ -6,9 +6,9 @@
 #include "bus/packed.h"
 #include "cluster/daemons.h"
 #include "io/log.h"
-#include "pure/acl_site.h"
-#include "pure/codec.h"
-#include "pure/site_proof.h"
+#include "pure/access/acl_site.h"
+#include "pure/access/site_proof.h"
+#include "pure/codec/codec.h"
 #include "sites/sites.h"
 
 #define START_TIME (10 * ATL_SECOND)

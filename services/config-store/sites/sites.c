@@ -5,7 +5,7 @@
 
 #include "atoll/site/v1/site.msg.h"
 #include "bus/handlers.h"
-#include "pure/site_proof.h"
+#include "pure/access/site_proof.h"
 #include "view/view.h"
 
 #define TICK (5 * ATL_SECOND)

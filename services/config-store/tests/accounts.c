@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "atoll/store/v1/identity.atl.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "tree/cache.h"
 #include "tree/txn.h"
 

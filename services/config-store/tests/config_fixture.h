@@ -8,7 +8,7 @@
 
 #include "bus/bus.h"
 #include "io/loop.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { CONFIG_FIXTURE_OPTIONS = 11 };
 

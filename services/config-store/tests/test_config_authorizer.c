@@ -5,8 +5,8 @@
 
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/store/v1/identity.pb-c.h"
-#include "pure/assertion.h"
-#include "pure/codec.h"
+#include "pure/access/assertion.h"
+#include "pure/codec/codec.h"
 #include "tree/authorizer.h"
 
 #define NOW 1000

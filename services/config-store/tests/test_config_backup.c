@@ -4,9 +4,9 @@
 #include "core/cluster/joining.h"
 #include "core/migrations/migrations.h"
 #include "core/tree/backup_keys.h"
-#include "pure/guest_identity.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/stored_format.h"
 
 static struct atl_error err;
 

@@ -7,7 +7,7 @@
 #include "changes/database.h"
 #include "core/changes/compare.h"
 #include "core/changes/undo.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 #define VM    "nodes/n1/qemu-server/100.conf"
 #define CT    "nodes/n1/lxc/100.conf"

@@ -2,9 +2,9 @@
 #include "atl_test.h"
 
 #include "core/migrations/migrations.h"
-#include "pure/exemptions.h"
-#include "pure/guest_identity.h"
-#include "pure/stored_format.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/exemptions.h"
+#include "pure/formats/stored_format.h"
 
 #define ON     "[OPTIONS]\nenable: 1\n"
 #define EXEMPT ON "needs_switches: 1\n"

@@ -4,8 +4,8 @@
 #include "core/changes/kinds.h"
 #include "core/tree/faults.h"
 #include "core/tree/path.h"
-#include "pure/file_kinds.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/file_kinds.h"
 
 #define FAULTY "\tcolour red\n"
 

@@ -2,8 +2,8 @@
 #include "atl_test.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/migrations/migrations.h"
-#include "pure/pack.h"
-#include "pure/stored_format.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/stored_format.h"
 
 #define MEMBER   ".state/fleet/office/member-0001"
 #define ANN      "user:ann@pve:1:0:::\n"

@@ -7,7 +7,7 @@
 #include "core/identity/spelling.h"
 #include "core/identity/sync.h"
 #include "core/migrations/migrations.h"
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 
 static struct atl_arena arena;
 static struct atl_warnings warnings;

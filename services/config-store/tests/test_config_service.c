@@ -12,7 +12,7 @@
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/task/v1/common.pb-c.h"
 #include "config_fixture.h"
-#include "pure/throttle.h"
+#include "pure/base/throttle.h"
 #include "service_backend.h"
 #include "tree/authorizer.h"
 #include "tree/cache.h"

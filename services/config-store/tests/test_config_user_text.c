@@ -1,8 +1,8 @@
 /* Hand-written user.cfg: clear lines are accepted; other lines are kept and reported, and grant nothing. */
 #include "atl_test.h"
 
-#include "pure/acl.h"
-#include "pure/warnings.h"
+#include "pure/access/acl.h"
+#include "pure/formats/warnings.h"
 
 #define ANNA "user:anna@pve:1:0::::::\n"
 

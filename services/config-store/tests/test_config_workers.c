@@ -9,7 +9,7 @@
 #include "atoll/store/v1/identity.msg.h"
 #include "atoll/store/v1/workers.msg.h"
 #include "config_fixture.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "tree/txn.h"
 
 #define FLEET_OF(owner) "plain: web\n\towner " owner "\n"

@@ -10,8 +10,8 @@
 
 #include "io/log.h"
 #include "io/thread.h"
-#include "pure/arena.h"
-#include "pure/array.h"
+#include "pure/base/arena.h"
+#include "pure/base/array.h"
 #include "tree/drivers/backend.h"
 
 #define NAME        "last.db"

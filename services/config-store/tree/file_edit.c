@@ -8,7 +8,7 @@
 #include "core/identity/secrets.h"
 #include "core/tree/foreseen.h"
 #include "core/tree/removed.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 /* For user.cfg and its secrets together. The tree allows a little more, for guests that join pools. */
 enum { ACCOUNTS_MIB_MAX = 7 };

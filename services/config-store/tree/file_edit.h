@@ -6,7 +6,7 @@
 #define CONFIG_TREE_FILE_EDIT_H
 
 #include "config.h"
-#include "pure/references.h"
+#include "pure/config/references.h"
 #include "tree/retry.h"
 
 enum { CONFIG_EDIT_FILES = 32 };

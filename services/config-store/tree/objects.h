@@ -5,7 +5,7 @@
 #ifndef CONFIG_TREE_OBJECTS_H
 #define CONFIG_TREE_OBJECTS_H
 
-#include "pure/collection.h" /* IWYU pragma: export */
+#include "pure/config/collection.h" /* IWYU pragma: export */
 #include "tree/file_edit.h"
 
 /* Reads the objects from a tree. Errors: as atl_objects_read(). */

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "pure/assertion.h"
-#include "pure/upid.h"
+#include "pure/access/assertion.h"
+#include "pure/base/upid.h"
 
 static const char *join_token_to(const char *user, const char *token, struct atl_arena *arena)
 {

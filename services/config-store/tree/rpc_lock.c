@@ -6,7 +6,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "config.h"
 #include "core/tree/lock.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
 

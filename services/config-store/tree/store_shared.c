@@ -8,7 +8,7 @@
 #include "ha/paths.h"
 #include "io/log.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/store_internal.h"
 
 #define START_TIMEOUT    (30 * ATL_SECOND)

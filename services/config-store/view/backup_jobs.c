@@ -3,9 +3,9 @@
 
 #include "atoll/backup/v1/job_state.atl.h"
 #include "atoll/replication/v1/replication.atl.h"
-#include "pure/codec.h"
-#include "pure/job_state.h"
-#include "pure/replica_record.h"
+#include "pure/base/job_state.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/replica_record.h"
 #include "tree/store.h"
 #include "view/view.h"
 

@@ -14,9 +14,9 @@
 #include "core/tree/pool_names.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
-#include "pure/codec.h"
-#include "pure/files.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/config/files.h"
 #include "view/status_relay.h"
 
 #define TICK (2 * ATL_SECOND)

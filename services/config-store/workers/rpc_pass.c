@@ -5,7 +5,7 @@
 #include "bus/packed.h"
 #include "identity/identity.h"
 #include "io/log.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "workers/workers.h"
 
 static void on_passed_reply(const struct atl_reply *reply, void *user)

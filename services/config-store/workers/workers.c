@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "io/random.h"
-#include "pure/assertion.h"
-#include "pure/leader.h"
-#include "pure/text.h"
+#include "pure/access/assertion.h"
+#include "pure/access/leader.h"
+#include "pure/base/text.h"
 #include "service/forward.h"
 #include "task/request.h"
 #include "view/view.h"

@@ -7,8 +7,8 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "io/wait.h"
-#include "pure/audit.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/audit.h"
 
 struct fleet_scope fleet_scope_enter(struct atl_oneshot *call)
 {

@@ -7,12 +7,12 @@
 #include "atoll/network/v1/network.msg.h"
 #include "atoll/qemu/v1/launch.atl.h"
 #include "client/inventory.h"
-#include "pure/acl_site.h"
-#include "pure/array.h"
-#include "pure/number.h"
-#include "pure/preview.h"
-#include "pure/references.h"
-#include "pure/text.h"
+#include "pure/access/acl_site.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
+#include "pure/config/references.h"
 
 struct definition {
     struct fleet_inventory *inventory;

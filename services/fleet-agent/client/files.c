@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "client/inventory.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 const char *fleet_path(struct atl_arena *arena, const char *name, const char *file)
 {

@@ -1,6 +1,6 @@
 /* The task that a user sees while a fleet works. The work does not depend on it. */
 #include "client/inventory.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 enum { PATIENCE_S = 60 };

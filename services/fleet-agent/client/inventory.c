@@ -5,10 +5,10 @@
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "io/random.h"
 #include "io/zone.h"
-#include "pure/array.h"
-#include "pure/number.h"
-#include "pure/references.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/config/references.h"
 
 /* A cached file is valid only until the next call. */
 static enum atl_code read_file(const struct fleet_inventory *inventory, const char *path,

@@ -4,7 +4,7 @@
 
 #include "atoll/cluster/v1/cluster.pb-c.h"
 #include "client/api.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
 
 enum { FLEET_SEAT_FILES = 64 };
 

@@ -1,9 +1,9 @@
 /* Answers a preview with the members that a change of a fleet removes. */
-#include "pure/preview.h"
+#include "pure/codec/preview.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "client/inventory.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static enum atl_code preview_guest(const struct atl_client *client, const struct fleet_guest *guest,
                                    const Atoll__Preview__V1__Preview **ret_preview, struct atl_error *err)

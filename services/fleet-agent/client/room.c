@@ -1,7 +1,7 @@
 /* Finds a fleet that could not fit into the limits of its pool even if the pool had no other guest. */
 #include "atoll/pool/v1/pool.msg.h"
 #include "client/inventory.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { MEBIBYTE = 1 << 20 };
 

@@ -4,11 +4,11 @@
 
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/acl.h"
-#include "pure/calendar.h"
-#include "pure/collection.h"
-#include "pure/owner.h"
-#include "pure/revision.h"
+#include "pure/access/acl.h"
+#include "pure/access/owner.h"
+#include "pure/base/revision.h"
+#include "pure/config/collection.h"
+#include "pure/formats/calendar.h"
 
 #define FLEET_FILE   "fleets.cfg"
 #define FLEET_FOLDER ".state/fleet/"

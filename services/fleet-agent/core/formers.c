@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "core/fleet.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { SWEEP_PERIOD_S = 3600 };
 

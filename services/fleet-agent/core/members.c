@@ -1,10 +1,10 @@
 /* Adds, finds and classifies the members of a fleet. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/array.h"
-#include "pure/guest_identity.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
 
 enum { NUMBER_END = 10000 };
 

@@ -1,7 +1,7 @@
 /* Chooses the node of a new member, and the way in which its guest is made. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct fleet_member *fleet_find_base(const struct fleet *fleet)
 {

@@ -4,7 +4,7 @@
  */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum {
     SPARE_RESTART_S = 180, /* a node that shuts down stops its guests first */

@@ -1,7 +1,7 @@
 /* What users see of a fleet and of its members. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 static const char *describe_preparation(const Atoll__Fleet__V1__Record *record)
 {

@@ -1,10 +1,10 @@
 /* Gives the members of a desktop pool to users. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/fnv.h"
-#include "pure/guest_identity.h"
-#include "pure/ip.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/ip.h"
 
 enum { BOOT_S = 120 };
 
@@ -37,7 +37,8 @@ bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fle
     return group != NULL && atl_list_has(&group->members, user);
 }
 
-/* It follows common/pure/seats.c. Without a group, that gives no right, but the pool keeps the desktops. */
+/* It follows common/pure/access/seats.c. Without a group, that gives no right, but the pool keeps the
+ * desktops. */
 void fleet_judge_right(const struct fleet *fleet, const struct atl_acl *acl, struct fleet_member *member)
 {
     const Atoll__Fleet__V1__Record *record = member->record;

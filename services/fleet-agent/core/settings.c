@@ -1,6 +1,6 @@
 /* The sections of fleets.cfg, and the numbers that follow from them. */
 #include "core/fleet.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { FLEETS_MAX = 200 };
 

@@ -1,7 +1,7 @@
 /* The next step in the job of a member. It follows from the record and the guest, so any job can go on. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static enum fleet_step choose_without_guest(const Atoll__Fleet__V1__Record *record,
                                             enum fleet_presence presence, int64_t now)

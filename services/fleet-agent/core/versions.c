@@ -1,7 +1,7 @@
 /* The previous version of a fleet, which the head keeps until the next update. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 Atoll__Fleet__V1__Fleet *fleet_previous(const struct fleet *fleet)
 {

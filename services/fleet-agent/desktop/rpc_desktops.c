@@ -3,8 +3,8 @@
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/task/v1/task.msg.h"
 #include "desktop/desktop.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 #include <string.h>
 
 /* One user's place in one pool. */

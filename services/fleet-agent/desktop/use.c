@@ -2,7 +2,7 @@
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "desktop/desktop.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* It succeeds if logind has sessions, and all of them are idle. */
 #define IDLE_TEST                                                                                            \

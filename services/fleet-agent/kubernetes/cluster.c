@@ -3,8 +3,8 @@
 
 #include "atoll/cluster/v1/options.atl.h"
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 static bool is_whole_cluster(const struct atl_section *section)
 {

@@ -1,6 +1,6 @@
 /* Runs a step of node.sh through the guest agent. Secrets travel only in standard input and output. */
 #include "kubernetes/cluster.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 #define AGENT_PATIENCE (2 * ATL_MINUTE)

@@ -1,8 +1,8 @@
 /* The periodic look into a cluster: its health, dead nodes, the labels of the hosts, and the certificates. */
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 enum { DAY_S = 86400, REPLACE_AFTER_MINUTES = 10, REFRESH_TRIES = 3 };
 

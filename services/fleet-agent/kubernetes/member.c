@@ -1,7 +1,7 @@
 /* The steps with which a member of a fleet enters and leaves its cluster. */
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 enum { KEYS_MAX = 24 * 1024, AGENT_LIMIT_S = 1800 };

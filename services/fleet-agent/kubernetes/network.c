@@ -4,7 +4,7 @@
 #include "atoll/sdn/v1/sdn.msg.h"
 #include "atoll/sdn/v1/zone.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define DEFAULT_NETWORK "kube"
 #define DEFAULT_SUBNET  "10.243.0.0/22"

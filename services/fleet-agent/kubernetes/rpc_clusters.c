@@ -2,8 +2,8 @@
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/preview.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/preview.h"
 
 enum { CORES = 2, MEMORY_MIB = 4096, DISK_GIB = 32, WORKERS = 2, GROUPS_MAX = 20 };
 

@@ -1,7 +1,7 @@
 /* Shows the clusters, and issues kubeconfigs. */
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const char *describe_node(const struct fleet_kube *kube, const struct fleet_member *member)
 {

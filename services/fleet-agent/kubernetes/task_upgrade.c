@@ -1,7 +1,7 @@
 /* Upgrades a cluster node by node. It stops at the first trouble, and a second call continues. */
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* The file names the task of the last upgrade. */
 static enum atl_code read_claim(const struct fleet_kube *kube, struct atl_file *file, struct atl_error *err)

@@ -3,8 +3,8 @@
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "kubernetes/cluster.h"
-#include "pure/claim.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/storage/claim.h"
 
 #define VOLUMES_ROLE "KubernetesVolumes"
 #define VOLUMES_PRIVILEGES                                                                                   \

@@ -1,7 +1,7 @@
 /* No report of a guest kills a node at once, the only control node, or a node on a silent host. */
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "core/kubernetes/kubernetes.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

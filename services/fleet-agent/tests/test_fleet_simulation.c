@@ -9,9 +9,9 @@
 
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
-#include "pure/array.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum {
     NODES = 3,

@@ -5,7 +5,7 @@
 
 #include "atoll/ha/v1/ha.atl.h"
 #include "ha/paths.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 char *crm_fence_password_path(const char *node, struct atl_arena *arena)
 {

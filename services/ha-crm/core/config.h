@@ -6,7 +6,7 @@
 #define CRM_CORE_CONFIG_H
 
 #include "atoll/ha/v1/ha.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 enum crm_file { CRM_RESOURCES, CRM_RULES, CRM_GROUPS, CRM_FENCE, CRM_FILES };
 

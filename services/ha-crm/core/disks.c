@@ -6,11 +6,11 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/config.h"
-#include "pure/array.h"
-#include "pure/coded.h"
-#include "pure/lines.h"
-#include "pure/storage_types.h"
-#include "pure/ties.h"
+#include "pure/base/array.h"
+#include "pure/base/coded.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/ties.h"
+#include "pure/storage/storage_types.h"
 
 struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena)
 {

@@ -7,9 +7,9 @@
 
 #include "atoll/ha/v1/state.pb-c.h"
 #include "atoll/replication/v1/replication.pb-c.h"
-#include "pure/acl.h"
-#include "pure/arena.h"
-#include "pure/replica_record.h"
+#include "pure/access/acl.h"
+#include "pure/base/arena.h"
+#include "pure/storage/replica_record.h"
 
 struct crm_storage {
     const char *name;

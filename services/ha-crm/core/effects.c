@@ -6,8 +6,8 @@
 
 #include "atoll/ha/v1/ha.msg.h"
 #include "core/config.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 struct group { /* a set of names */
     struct atl_arena *arena;

@@ -3,7 +3,7 @@
 #define CRM_CORE_EFFECTS_H
 
 #include "atoll/ha/v1/ha.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Returns the node of a resource's guest, or NULL if the guest does not exist. */
 typedef const char *crm_where_fn(const char *sid, void *user);

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/backoff.h"
-#include "pure/text.h"
+#include "pure/base/backoff.h"
+#include "pure/base/text.h"
 
 enum { LINES_MAX = 32, MESSAGE_MAX = 200 };
 

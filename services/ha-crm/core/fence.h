@@ -9,10 +9,10 @@
 #ifndef CRM_CORE_FENCE_H
 #define CRM_CORE_FENCE_H
 
-#include "pure/arena.h"
-#include "pure/base.h"
-#include "pure/error.h"
-#include "pure/revision.h"
+#include "pure/base/arena.h"
+#include "pure/base/base.h"
+#include "pure/base/error.h"
+#include "pure/base/revision.h"
 
 /* --- agent input and output --- */
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "core/crm_internal.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static const char *const state_texts[CRM_STATES] = {
     "request_start", "request_start_balance",

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 struct crm_name_slot {
     const char *name; /* NULL: the slot is free */

@@ -2,7 +2,7 @@
 #ifndef CRM_CORE_NAMES_H
 #define CRM_CORE_NAMES_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct crm_names {
     struct crm_name_slot *slot;

@@ -4,7 +4,7 @@
 
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
-#include "pure/revision.h"
+#include "pure/base/revision.h"
 
 enum { SILENT_TICKS = 30 }; /* ha-lrm writes its report every ten ticks at least */
 

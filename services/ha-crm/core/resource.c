@@ -6,8 +6,8 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
 #include "core/placement.h"
-#include "pure/backoff.h"
-#include "pure/text.h"
+#include "pure/base/backoff.h"
+#include "pure/base/text.h"
 
 enum { RETRY_S = 15, REFUSED_RETRY_S = 120, MOVE_RETRY_MAX_S = 600 };
 

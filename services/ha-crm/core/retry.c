@@ -10,8 +10,8 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
 #include "core/placement.h"
-#include "pure/backoff.h"
-#include "pure/text.h"
+#include "pure/base/backoff.h"
+#include "pure/base/text.h"
 
 enum {
     WAIT_MAX_S = 58,           /* about a minute, including the round and the start */

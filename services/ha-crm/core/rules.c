@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/names.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { PRIORITY_MAX = 1000 };
 

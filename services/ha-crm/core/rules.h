@@ -3,7 +3,7 @@
 #define CRM_CORE_RULES_H
 
 #include "atoll/ha/v1/ha.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct crm_rules_input {
     Atoll__Ha__V1__Rule *const *rule;

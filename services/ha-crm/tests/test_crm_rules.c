@@ -1,7 +1,7 @@
 /* Validation and effects of rules, placement and balancing. */
 #include "core/names.h"
 #include "core/rules.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "world.h"
 
 /* --- validation --- */

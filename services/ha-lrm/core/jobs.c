@@ -6,7 +6,7 @@
 #include "core/lrm_internal.h"
 #include "ha/paths.h"
 #include "ha/txn.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { REPORT_TICKS = 10 }; /* an unchanged report is rewritten this often, as a sign of life */
 enum { STARTS_MAX = 64 };   /* at a time */

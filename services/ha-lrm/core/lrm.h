@@ -3,7 +3,7 @@
 #define LRM_CORE_LRM_H
 
 #include "atoll/ha/v1/state.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /*
  * Computes a plan from a view of the node. It keeps no state: if a plan is lost, call it again.

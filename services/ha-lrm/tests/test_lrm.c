@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "core/lrm.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 static char here[] = "pve1", elsewhere[] = "pve2", boot[] = "now", earlier[] = "earlier";
 enum { NOW = 100000, RUN = 7, SERVICES = 8 };

@@ -5,7 +5,7 @@
 #include "io/random.h"
 #include "io/wait.h"
 #include "machines/reader.h"
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 #define CONNECT_TIMEOUT (8 * ATL_SECOND)
 #define REQUEST_TIMEOUT (10 * ATL_MINUTE)

@@ -6,7 +6,7 @@
 #include "core/import/names.h"
 #include "core/machines/vmx.h"
 #include "machines/reader.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 #define PATHS(...) ((const char *const[]){__VA_ARGS__, NULL})
 

@@ -16,8 +16,8 @@
 #include "io/fs.h"
 #include "io/nobody.h"
 #include "machines/reader.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 
 enum { JOB_MAX_BYTES = 1 << 20 };
 

@@ -9,7 +9,7 @@
 #include "core/machines/soap.h"
 #include "http/client.h"
 #include "io/loop.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* The state of the program. Only one thread uses it at a time, so the server gets one request at a time. */
 struct importer_reader {

@@ -3,8 +3,8 @@
 #include "atoll/store/v1/identity.msg.h"
 #include "atoll/task/v1/task.msg.h"
 #include "io/wait.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "pve/worker.h"
 
 enum { RENEW_BEFORE_S = 120 };

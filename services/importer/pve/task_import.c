@@ -6,9 +6,9 @@
 #include "core/pve/remote.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/format.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/format.h"
 #include "pve/readers.h"
 #include "pve/worker.h"
 

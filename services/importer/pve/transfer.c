@@ -2,7 +2,7 @@
 #include "atoll/access/v1/access.msg.h"
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "pve/worker.h"
 
 #define ACCOUNT   "atoll-import@pve"

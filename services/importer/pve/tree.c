@@ -1,6 +1,6 @@
 /* Copies the tree into the worker, and stores the changes of that copy. */
 #include "atoll/store/v1/store.msg.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "pve/worker.h"
 
 /*

@@ -2,8 +2,8 @@
 #include <archive.h>
 #include <archive_entry.h>
 
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 #include "pve/readers.h"
 
 enum { BLOCK_BYTES = 64 << 10, HEADERS_MAX = 2 * IMPORTER_SOURCE_FILES_MAX };

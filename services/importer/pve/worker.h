@@ -4,8 +4,8 @@
 
 #include "client/guest.h"
 #include "core/pve/import.h"
-#include "pure/import_lock.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
+#include "pure/guest/import_lock.h"
 #include "rest/peer.h"
 #include "task/task.h"
 #include "tree/treelock.h"

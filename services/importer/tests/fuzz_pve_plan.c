@@ -3,7 +3,7 @@
 #include "core/import/document.h"
 #include "core/pve/remote.h"
 #include "import_rig.h"
-#include "pure/files.h"
+#include "pure/config/files.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include "atoll/import/v1/pve.msg.h"
 #include "atoll/start/v1/check.msg.h"
 #include "import_rig.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 
 #define VM      "==> nodes/pve1/qemu-server/100.conf\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n"
 #define VM_HERE "nodes/n1/qemu-server/100.conf"

@@ -2,9 +2,9 @@
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "certificate/acme.h"
 #include "certificate/jws.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/references.h"
+#include "pure/codec/json_write.h"
+#include "pure/config/references.h"
+#include "pure/formats/json_read.h"
 
 #define FOLDER "priv/acme/"
 

@@ -6,7 +6,7 @@
 #include "certificate/files.h"
 #include "core/acme.h"
 #include "core/text.h"
-#include "pure/resolver.h"
+#include "pure/formats/resolver.h"
 
 static enum atl_code open_authority(struct atl_oneshot *call, struct node_pair *ret_authority,
                                     struct atl_error *err)

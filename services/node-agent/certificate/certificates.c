@@ -2,7 +2,7 @@
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "certificate/files.h"
 #include "io/fs.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 static enum atl_code list_certificates(struct atl_oneshot *call,
                                        const Atoll__Certificate__V1__NodeRequest *in, struct atl_error *err)

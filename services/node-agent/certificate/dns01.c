@@ -6,7 +6,7 @@
 #include "core/text.h"
 #include "io/process.h"
 #include "io/search_path.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 #define TIMEOUT (2 * ATL_MINUTE)
 

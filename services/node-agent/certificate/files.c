@@ -8,7 +8,7 @@
 
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define SPARE   "own-certificate.pem" /* certificate and key */
 #define PENDING "next-certificate.pem"

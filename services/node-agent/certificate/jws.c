@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 /* Returns the key as JSON, and releases it. A NULL key gives NULL. */
 static char *export_key(cjose_jwk_t *key, bool with_secret, struct atl_arena *arena)

@@ -2,7 +2,7 @@
 #ifndef NODE_CERTIFICATE_JWS_H
 #define NODE_CERTIFICATE_JWS_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 char *node_create_jwk(struct atl_arena *arena);
 /* These return NULL if the key or the header is invalid. */

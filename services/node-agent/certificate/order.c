@@ -7,8 +7,8 @@
 #include "certificate/files.h"
 #include "certificate/jws.h"
 #include "io/fs.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
 #include "system/system.h"
 #include "task/wait.h"
 

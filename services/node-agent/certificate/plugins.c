@@ -3,8 +3,8 @@
 #include "certificate/acme.h"
 #include "core/dns_api.h"
 #include "core/text.h"
-#include "pure/collection.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
 #include "system/system.h"
 
 static const char nsupdate_schema[] =

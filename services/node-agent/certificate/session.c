@@ -3,8 +3,8 @@
 
 #include "certificate/acme.h"
 #include "certificate/jws.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
 #include "task/wait.h"
 
 enum { NONCE_TRIES = 10, HTTP_ERRORS = 300, RETRY_MAX_S = 30 };

@@ -8,8 +8,8 @@
 
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "io/random.h"
-#include "pure/base64.h"
-#include "pure/ip.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/ip.h"
 #include "tls/cert.h"
 
 enum { DAY_S = 86400, AUTHORITY_DAYS = 3650, CERTIFICATE_DAYS = 730, SECURITY_BITS_MIN = 112 };

@@ -3,8 +3,8 @@
 #define NODE_CERTIFICATE_X509_H
 
 #include "atoll/certificate/v1/certificate.pb-c.h"
-#include "pure/acl.h"
-#include "pure/error.h"
+#include "pure/access/acl.h"
+#include "pure/base/error.h"
 
 struct node_pair {
     char *chain;

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "core/text.h"
-#include "pure/buf.h"
-#include "pure/json_read.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/lines.h"
 
 #define WORD_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 

@@ -4,8 +4,8 @@
 
 #include "atoll/certificate/v1/certificate.pb-c.h"
 #include "atoll/node/v1/host.pb-c.h"
-#include "pure/acl.h"
-#include "pure/error.h"
+#include "pure/access/acl.h"
+#include "pure/base/error.h"
 
 /*
  * True after two thirds of the lifetime. A fixed number of days would not do, because authorities keep

@@ -5,7 +5,7 @@
 #ifndef NODE_CORE_CHECK_TABLE_H
 #define NODE_CORE_CHECK_TABLE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* In the texts, {node} is this node, {limit} is `warn_at`, and {1} to {4} are the `words` of a finding. */
 struct node_check {

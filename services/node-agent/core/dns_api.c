@@ -12,10 +12,10 @@
 
 #include <string.h>
 
-#include "pure/acl.h"
-#include "pure/json_write.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/lines.h"
 
 enum { INFO_MAX_BYTES = 8192 };
 

@@ -2,7 +2,7 @@
 #ifndef NODE_CORE_DNS_API_H
 #define NODE_CORE_DNS_API_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 #define NODE_DNS_SCRIPTS "/etc/atoll/acme-dns"
 

@@ -6,9 +6,9 @@
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/letter.h"
 #include "core/matcher.h"
-#include "pure/base64.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/url.h"
 
 static const char built_in_text[] =
     "sendmail: mail-to-root\n\tmailto-user root@pam\n\tcomment Mail to the address of root@pam\n\n"

@@ -6,7 +6,7 @@
 #define NODE_CORE_ENTRIES_H
 
 #include "atoll/notification/v1/notification.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 /*
  * The collection of all entries. To change the entries of one type, copy it and set the type. The change's

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/buf.h"
-#include "pure/ip.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/lines.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 

@@ -2,8 +2,8 @@
 #ifndef NODE_CORE_ETC_H
 #define NODE_CORE_ETC_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /*
  * Checks a new /etc/hosts, and returns it with Unix line ends. If the old text resolves the node's name, the

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/files.h"
-#include "pure/marks.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/config/files.h"
+#include "pure/config/marks.h"
 
 static struct atl_list list_needed_storages(const struct atl_message *table, ProtobufCMessage *settings,
                                             struct atl_arena *arena)

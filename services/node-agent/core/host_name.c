@@ -4,9 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/ip.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/lines.h"
 
 #define DEBIAN_OWN_ADDRESS "127.0.1.1" /* Debian gives it to the name of a host without a fixed address */
 

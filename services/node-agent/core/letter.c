@@ -7,8 +7,8 @@
 
 #include "core/mailbox.h"
 #include "core/text.h"
-#include "pure/base64.h"
-#include "pure/utf8.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/utf8.h"
 
 enum { WORD_MAX_BYTES = 39, PLAIN_MAX_BYTES = 900, BODY_COLUMNS = 72, ADDRESS_MAX = 254 };
 

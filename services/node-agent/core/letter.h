@@ -3,7 +3,7 @@
 #define NODE_CORE_LETTER_H
 
 #include "core/template.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 struct node_mail {
     const Atoll__Notification__V1__Message *message;

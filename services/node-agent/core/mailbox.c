@@ -5,11 +5,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/array.h"
-#include "pure/base64.h"
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/lines.h"
 
 enum { HEADER_MAX_BYTES = 4096, BOUNDARY_MAX_BYTES = 70, DEPTH_MAX = 4 };
 

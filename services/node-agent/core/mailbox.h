@@ -3,7 +3,7 @@
 #ifndef NODE_CORE_MAILBOX_H
 #define NODE_CORE_MAILBOX_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 #define NODE_SYSTEM_MAIL "system-mail"   /* the type of the notifications */
 #define NODE_MAIL_DOMAIN "atoll.invalid" /* in the Message-ID of Atoll's own mails */

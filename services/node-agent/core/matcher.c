@@ -10,9 +10,9 @@
 
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/template.h"
-#include "pure/backoff.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/backoff.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum {
     DAY_S = 86400,

@@ -3,7 +3,7 @@
 #define NODE_CORE_MATCHER_H
 
 #include "atoll/notification/v1/notification.pb-c.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /*
  * Tells whether the matcher matches the message. local_time is the message's time plus the offset of the

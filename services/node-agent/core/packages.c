@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "atoll/node/v1/apt.msg.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 #define KERNEL "linux-image-"
 

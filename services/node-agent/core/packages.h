@@ -3,7 +3,7 @@
 #define NODE_CORE_PACKAGES_H
 
 #include "atoll/node/v1/apt.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Lists the packages that `apt-get --simulate dist-upgrade` would install. */
 Atoll__Node__V1__PackageList *node_parse_simulation(const char *text, struct atl_arena *arena);

@@ -2,7 +2,7 @@
 #ifndef NODE_CORE_SERVICES_H
 #define NODE_CORE_SERVICES_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct node_service {
     const char *name;

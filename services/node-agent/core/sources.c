@@ -5,11 +5,11 @@
 #include <strings.h>
 
 #include "atoll/node/v1/apt.msg.h"
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 static void add_words(char ***words, size_t *count, char *text, const char *separators,
                       struct atl_arena *arena)

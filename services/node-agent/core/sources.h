@@ -4,8 +4,8 @@
 #define NODE_CORE_SOURCES_H
 
 #include "atoll/node/v1/apt.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 struct node_source {
     Atoll__Node__V1__Repository *repository;

@@ -2,8 +2,8 @@
 #include "core/stores.h"
 
 #include "atoll/datastore/v1/datastore.msg.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 
 enum { STORE_HOUR_S = 3600 };
 

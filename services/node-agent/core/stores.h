@@ -4,7 +4,7 @@
 
 #include "atoll/datastore/v1/datastore.pb-c.h"
 #include "core/warnings.h"
-#include "pure/calendar.h"
+#include "pure/formats/calendar.h"
 
 /* zone: that of the schedules; NULL is UTC. */
 void node_judge_store(struct node_findings *findings, const Atoll__Datastore__V1__Store *store,

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "core/text.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
-#include "pure/utf8.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/url.h"
+#include "pure/formats/utf8.h"
 
 enum { OUTPUT_MAX_BYTES = 1 << 20 };
 

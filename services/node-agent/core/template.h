@@ -6,8 +6,8 @@
 #define NODE_CORE_TEMPLATE_H
 
 #include "atoll/notification/v1/notification.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* Where a template's output goes. {{ NAME }} escapes its value for that place. */
 enum node_context { NODE_TEXT, NODE_LINE, NODE_JSON, NODE_URL, NODE_FORM };

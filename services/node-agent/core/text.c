@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/base64.h"
+#include "pure/formats/base64.h"
 
 char *node_decode_text(const char *base64, struct atl_arena *arena)
 {

@@ -2,7 +2,7 @@
 #ifndef NODE_CORE_TEXT_H
 #define NODE_CORE_TEXT_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* Decodes base64. Returns NULL if the text is not base64, or if the result holds a NUL. */
 char *node_decode_text(const char *base64, struct atl_arena *arena);

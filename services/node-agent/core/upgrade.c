@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "atoll/node/v1/care.msg.h"
-#include "pure/acl.h"
-#include "pure/lines.h"
+#include "pure/access/acl.h"
+#include "pure/formats/lines.h"
 
 Atoll__Node__V1__UpgradeNode *node_find_turn(const Atoll__Node__V1__UpgradeRun *run)
 {

@@ -4,8 +4,8 @@
 
 #include "atoll/cluster/v1/cluster.pb-c.h"
 #include "atoll/node/v1/care.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { NODE_RESTART_MAX_S = 1200 };
 

@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/warnings.msg.h"
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/fnv.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { HOUR_S = 3600, DAY_S = 86400, WEEK_S = 7 * DAY_S, TREND_MIN_S = 3 * DAY_S, HOLD_S = 600 };
 enum { NAMES_SHOWN = 10 };

@@ -7,7 +7,7 @@
 #include "atoll/disk/v1/disk.pb-c.h"
 #include "atoll/node/v1/apt.pb-c.h"
 #include "core/check_table.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* The result of one round of checks. Initialize the first three members. Everything lives in the arena. */
 struct node_findings {

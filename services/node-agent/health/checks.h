@@ -50,7 +50,7 @@ ATL_MUST_CHECK enum atl_code node_read_storages(struct atl_oneshot *call, const 
 /* Fills checks->guests with the guests of this node, once for each round. */
 ATL_MUST_CHECK enum atl_code node_read_guests(struct atl_oneshot *call, struct node_checks *checks,
                                               struct atl_error *err);
-/* Reads a file that pure/files.h knows as a section file. A missing file has no sections. */
+/* Reads a file that pure/config/files.h knows as a section file. A missing file has no sections. */
 ATL_MUST_CHECK enum atl_code node_read_sections(struct atl_oneshot *call, const char *path,
                                                 struct node_sections *ret_sections, struct atl_error *err);
 

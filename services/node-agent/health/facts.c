@@ -2,8 +2,8 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "health/checks.h"
-#include "pure/files.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
 
 enum atl_code node_read_status(struct atl_oneshot *call,
                                const Atoll__Cluster__V1__GetStatusReply **ret_status, struct atl_error *err)

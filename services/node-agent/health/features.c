@@ -10,9 +10,9 @@
 #include "ha/paths.h"
 #include "health/checks.h"
 #include "io/search_path.h"
-#include "pure/array.h"
-#include "pure/files.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
 
 #define MULTIPATH_SETTINGS "/etc/multipath.conf"
 

@@ -5,11 +5,11 @@
 #include "atoll/firewall/v1/firewall.atl.h"
 #include "core/check_table.h"
 #include "health/checks.h"
-#include "pure/array.h"
-#include "pure/exemptions.h"
-#include "pure/firewall_switches.h"
-#include "pure/guest_identity.h"
-#include "pure/stored_format.h"
+#include "pure/base/array.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/exemptions.h"
+#include "pure/config/firewall_switches.h"
+#include "pure/formats/stored_format.h"
 
 struct firewall_files {
     const struct atl_fw_file **items; /* of the guests and vnets */

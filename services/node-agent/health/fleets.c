@@ -3,7 +3,7 @@
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "core/check_table.h"
 #include "health/checks.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static enum atl_code check_kubernetes(struct atl_oneshot *call, struct node_checks *checks,
                                       struct atl_error *err)

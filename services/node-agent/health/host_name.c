@@ -7,8 +7,8 @@
 #include <sys/utsname.h>
 
 #include "health/checks.h"
-#include "pure/ip.h"
-#include "pure/lines.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/lines.h"
 
 #define HOST_NAMES "host-names" /* the names that the checks have seen */
 

@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/arena.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/arena.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 struct inotify_user {
     uid_t uid;

@@ -2,7 +2,7 @@
 #ifndef NODE_HEALTH_INOTIFY_H
 #define NODE_HEALTH_INOTIFY_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct node_inotify_use {
     int64_t instances;

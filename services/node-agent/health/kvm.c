@@ -1,6 +1,6 @@
 /* The warning about a node that has lost KVM. compute-agent runs the probe. */
 #include "health/checks.h"
-#include "pure/warning_files.h"
+#include "pure/config/warning_files.h"
 
 enum atl_code node_check_kvm(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {

@@ -1,7 +1,7 @@
 /* Lists the realms in which an upgrade or import has turned a safe default off, until that is confirmed. */
 #include "atoll/access/v1/realms.pb-c.h"
 #include "health/checks.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Returns NULL unless the section is a directory's realm. */
 static const Atoll__Access__V1__ServerSettings *find_directory_settings(const Atoll__Access__V1__Realm *realm)

@@ -12,7 +12,7 @@
 #include "health/checks.h"
 #include "io/file_probe.h"
 #include "io/fs.h"
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 static const atl_ns answer_within = 5 * ATL_SECOND;
 

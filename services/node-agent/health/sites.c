@@ -3,8 +3,8 @@
 #include "atoll/site/v1/view.msg.h"
 #include "core/check_table.h"
 #include "health/checks.h"
-#include "pure/site_proof.h"
-#include "pure/text.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/text.h"
 
 enum atl_code node_check_sites(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {

@@ -6,7 +6,7 @@
 #include "health/checks.h"
 #include "io/fs.h"
 #include "notify/notify.h"
-#include "pure/warning_files.h"
+#include "pure/config/warning_files.h"
 
 enum { THOROUGH_PERIOD_S = 3300 };
 

@@ -12,7 +12,7 @@
 #include "io/wait.h"
 #include "io/zone.h"
 #include "notify/notify.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { SENDERS_MAX = 16, LOOK_MS = 250 };
 

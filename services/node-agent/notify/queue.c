@@ -7,7 +7,7 @@
 #include "atoll/notification/v1/notification.msg.h"
 #include "io/fs.h"
 #include "notify/notify.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum {
     QUEUE_MAX = 1000,

@@ -10,7 +10,7 @@
 #include "core/mailbox.h"
 #include "io/fs.h"
 #include "notify/notify.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { TAIL_BYTES = 8 << 20, NEW_MAILS_MAX = 50 };
 

@@ -7,7 +7,7 @@
 #include "core/text.h"
 #include "notify/notify.h"
 #include "program/http.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
 

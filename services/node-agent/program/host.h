@@ -15,8 +15,8 @@
 #include "atoll/notification/v1/notification.atl.h"
 #include "atoll/recovery/v1/recovery.atl.h"
 #include "io/wait.h"
-#include "pure/acl.h"
-#include "pure/codec.h"
+#include "pure/access/acl.h"
+#include "pure/codec/codec.h"
 #include "service/oneshot.h"
 
 ATL_ONESHOT_DECLARE(node_v1_NodeSettings);

@@ -5,8 +5,8 @@
 
 #include "atoll/node/v1/periodic.msg.h"
 #include "io/process.h"
-#include "pure/lines.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/lines.h"
 
 enum { RESULT_MAX_BYTES = 3 << 20 };
 

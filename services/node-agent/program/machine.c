@@ -12,7 +12,7 @@
 #include "io/process.h"
 #include "io/wait.h"
 #include "program/host.h"
-#include "pure/digest.h"
+#include "pure/formats/digest.h"
 
 enum { FILE_MAX_BYTES = 4 << 20, OUTPUT_MAX_BYTES = 8 << 20 };
 

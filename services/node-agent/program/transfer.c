@@ -6,7 +6,7 @@
 #include "http/client.h"
 #include "io/fs.h"
 #include "program/http.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 static enum atl_code check_address(const struct atl_ip *address, ATL_UNUSED void *user, struct atl_error *err)
 {

@@ -3,8 +3,8 @@
 #include "atoll/ha/v1/ha.msg.h"
 #include "atoll/ha/v1/state.atl.h"
 #include "proof/proof.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 #define ARM_TIMEOUT      (2 * ATL_MINUTE)

@@ -3,9 +3,9 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "proof/proof.h"
-#include "pure/array.h"
-#include "pure/temporary.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/temporary.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 #define POLL_PERIOD    (200 * ATL_MS)

@@ -12,9 +12,9 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "io/fs.h"
 #include "proof/proof.h"
-#include "pure/leader.h"
-#include "pure/retired.h"
-#include "pure/text.h"
+#include "pure/access/leader.h"
+#include "pure/access/retired.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 /* A request of a killed test may still create its guest. */

@@ -13,7 +13,7 @@
 #include "io/fs.h"
 #include "io/wait.h"
 #include "proof/proof.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "tool/tool.h"
 
 #define SCRIPT_TIMEOUT (2 * ATL_MINUTE)

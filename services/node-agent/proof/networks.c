@@ -2,8 +2,8 @@
 #include "atoll/cluster/v1/proof.msg.h"
 #include "atoll/sdn/v1/sdn.msg.h"
 #include "proof/proof.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 static const char *finding_of(const Atoll__Sdn__V1__Finding *probe)
 {

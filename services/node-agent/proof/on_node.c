@@ -12,8 +12,8 @@
 #include "atoll/node/v1/node.msg.h"
 #include "io/process.h"
 #include "proof/proof.h"
-#include "pure/ip.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/ip.h"
 #include "tool/iproute.h"
 #include "tool/lxc.h"
 

@@ -7,9 +7,9 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "proof/proof.h"
-#include "pure/array.h"
-#include "pure/retired.h"
-#include "pure/text.h"
+#include "pure/access/retired.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "service/service.h"
 #include "task/wait.h"
 

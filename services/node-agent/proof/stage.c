@@ -3,7 +3,7 @@
 
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "proof/proof.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/iproute.h"
 
 static enum atl_code run_briefly(struct atl_oneshot *call, struct atl_tool tool, struct atl_error *err)

@@ -7,9 +7,9 @@
 #include "core/etc.h"
 #include "io/fs.h"
 #include "io/socket_address.h"
-#include "pure/collection.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
+#include "pure/formats/lines.h"
 #include "system/system.h"
 
 enum { WAKE_PORT = 9 };

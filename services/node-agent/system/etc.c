@@ -8,7 +8,7 @@
 #include "atoll/node/v1/host.msg.h"
 #include "core/etc.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "system/system.h"
 
 #define HOSTS_FILE      "/etc/hosts"

@@ -7,7 +7,7 @@
 #include "core/services.h"
 #include "io/wait.h"
 #include "program/host.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 #define JOURNAL_AT_EXIT ATL_CLEANUP(sd_journal_closep)
 #define SCAN_TIMEOUT    (15 * ATL_SECOND)

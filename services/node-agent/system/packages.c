@@ -9,7 +9,7 @@
 #include "core/packages.h"
 #include "io/fs.h"
 #include "notify/notify.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "service/service.h"
 #include "system/system.h"
 #include "task/wait.h"

@@ -8,7 +8,7 @@
 #include "core/sources.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/digest.h"
+#include "pure/formats/digest.h"
 #include "system/system.h"
 #include "tool/apt.h"
 

@@ -3,7 +3,7 @@
 
 #include "atoll/node/v1/host.msg.h"
 #include "core/services.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "system/system.h"
 #include "task/wait.h"
 

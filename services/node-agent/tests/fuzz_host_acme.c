@@ -4,8 +4,8 @@
 #include "core/acme.h"
 #include "core/dns_api.h"
 #include "core/text.h"
-#include "pure/base64.h"
-#include "pure/json_read.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

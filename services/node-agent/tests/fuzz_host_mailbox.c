@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/mailbox.h"
-#include "pure/utf8.h"
+#include "pure/formats/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@
 #include "core/entries.h"
 #include "core/letter.h"
 #include "core/matcher.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

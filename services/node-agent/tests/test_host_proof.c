@@ -5,8 +5,8 @@
 #include "atoll/cluster/v1/proof.msg.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "core/proof/proof.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 #define STORAGE(name, content, more)                                                                         \
     "{\"storage\":\"" name "\",\"type\":\"dir\",\"content\":\"" content                                      \

@@ -9,8 +9,8 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/task/v1/common.pb-c.h"
 #include "program/client.h"
-#include "pure/drain.h"
-#include "pure/text.h"
+#include "pure/base/drain.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 #include "upgrade/upgrade.h"
 

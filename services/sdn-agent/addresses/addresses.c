@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "addresses/state.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 const struct sdn_servers *sdn_addresses_servers(struct sdn_addresses *addresses)
 {

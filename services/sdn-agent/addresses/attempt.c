@@ -4,7 +4,7 @@
 
 #include "addresses/state.h"
 #include "core/addresses/api.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "rest/peer.h"
 
 #define ATTEMPT_TIME (20 * ATL_SECOND)

@@ -4,8 +4,8 @@
 
 #include "addresses/state.h"
 #include "io/log.h"
-#include "pure/backoff.h"
-#include "pure/fnv.h"
+#include "pure/base/backoff.h"
+#include "pure/base/fnv.h"
 
 #define FIRST_RETRY   ATL_SECOND
 #define LONGEST_RETRY (64 * ATL_SECOND)

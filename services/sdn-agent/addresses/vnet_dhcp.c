@@ -6,7 +6,7 @@
 #include "core/addresses/dnsmasq.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { FILE_BYTES_MAX = 64 << 20 };
 

@@ -14,7 +14,7 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/wait.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { SOCKET_TIMEOUT_S = 5, LINE_MAX_BYTES = 2048 };
 #define LOCK_TIMEOUT (30 * ATL_SECOND)

@@ -7,8 +7,8 @@
 #ifndef SDN_APPLY_CALL_H
 #define SDN_APPLY_CALL_H
 
-#include "pure/buf.h"
-#include "pure/codec.h"
+#include "pure/base/buf.h"
+#include "pure/codec/codec.h"
 
 struct sdn_call {
     const char *node;

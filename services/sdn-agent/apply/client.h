@@ -8,7 +8,7 @@
 
 #include "atoll/network/v1/root.pb-c.h"
 #include "io/loop.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 struct sdn_apply_op;
 

@@ -3,7 +3,7 @@
 
 #include <sys/socket.h>
 
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 void sdn_frame_add(struct atl_buf *out, const ProtobufCMessage *message)
 {

@@ -5,8 +5,8 @@
 
 #include <sys/un.h>
 
-#include "pure/buf.h"
-#include "pure/codec.h"
+#include "pure/base/buf.h"
+#include "pure/codec/codec.h"
 
 enum { SDN_FRAME_HEADER = 4, SDN_FRAME_MAX = 8 << 20 };
 

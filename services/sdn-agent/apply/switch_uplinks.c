@@ -4,8 +4,8 @@
 #include "apply/routing.h"
 #include "apply/vsctl.h"
 #include "atoll/sdn/v1/root.pb-c.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 #define OUR_MARK "external_ids:atoll=zone"
 enum { WORDS_PER_PORT = 24 };

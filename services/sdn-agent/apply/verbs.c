@@ -5,7 +5,7 @@
 #include "apply/modules.h"
 #include "apply/routing.h"
 #include "apply/switch_port.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static const struct sdn_verb verbs[] = {
     {"load_modules", sdn_verb_load_modules, NULL},

@@ -5,8 +5,8 @@
 
 #include "core/plan.h"
 #include "core/zones/network.h"
-#include "pure/array.h"
-#include "pure/big_endian.h"
+#include "pure/base/array.h"
+#include "pure/base/big_endian.h"
 
 static uint32_t ipv4_number(const struct atl_cidr *address)
 {

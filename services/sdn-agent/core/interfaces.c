@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "core/option.h"
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { STANZAS_MAX = 64, SOURCES_MAX = 64, MERGED_BYTES_MAX = 4096 };
 

@@ -8,10 +8,10 @@
 #ifndef SDN_CORE_INTERFACES_H
 #define SDN_CORE_INTERFACES_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
-#include "pure/ip.h"
-#include "pure/warnings.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/warnings.h"
 
 enum {
     SDN_NAME_MAX = 16,      /* interface name including the NUL, like IFNAMSIZ */

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/lines.h"
+#include "pure/base/buf.h"
+#include "pure/formats/lines.h"
 
 enum kind { ADDRESS, GATEWAY, NETMASK, NUMBER, FLAG, CHOICE, NAME, LIST, FREE, KINDS };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/addresses/dnsmasq.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *arena)
 {

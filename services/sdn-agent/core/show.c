@@ -8,7 +8,7 @@
 #include "atoll/network/v1/network.msg.h"
 #include "core/host/ovs_options.h"
 #include "core/option.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static int name_to_link(const void *name, const void *link)
 {

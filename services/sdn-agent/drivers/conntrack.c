@@ -8,7 +8,7 @@
 #include <libnetfilter_conntrack/libnetfilter_conntrack_tcp.h>
 #include <string.h>
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { CONNECTIONS_MAX = 16000, LAST_LABEL = 127, LINE_MAX_BYTES = 1024 };
 

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "drivers/devices_socket.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { READ_TRIES = 20, ATTRIBUTES = 64 };
 

@@ -10,7 +10,7 @@
 
 #include "drivers/devices_socket.h"
 #include "io/loop.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 union socket_address {
     struct sockaddr_in v4;

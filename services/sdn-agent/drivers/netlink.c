@@ -14,7 +14,7 @@
 #include "drivers/linux.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { RECEIVE_MAX = 1 << 16, LINKS_MAX = 65536, LIST_TRIES = 20 };
 

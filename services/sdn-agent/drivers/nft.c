@@ -11,7 +11,7 @@
 #include "drivers/linux.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 static enum atl_code run_commands(struct sdn_linux *host, const char *what, const char *commands,
                                   struct atl_buf *output, struct atl_error *err)

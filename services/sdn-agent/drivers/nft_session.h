@@ -3,7 +3,7 @@
 #define SDN_DRIVERS_NFT_SESSION_H
 
 #include "io/process.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 struct sdn_nft_session {
     struct atl_loop *loop;       /* only owns the process, and never runs */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "drivers/port_links.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum atl_code sdn_nft_table_keep(void *host, struct sdn_nft_table *table, const char *removal,
                                  const char *text, struct atl_error *err)

@@ -2,7 +2,7 @@
 #ifndef SDN_DRIVERS_NFT_TABLE_H
 #define SDN_DRIVERS_NFT_TABLE_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* What the kernel has. Starts zeroed. */
 struct sdn_nft_table {

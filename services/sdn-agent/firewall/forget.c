@@ -7,7 +7,7 @@
 #include "firewall/state.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { HOLDINGS_BYTES_MAX = 64 << 20 };
 

@@ -9,9 +9,9 @@
 #include "core/addresses/users.h"
 #include "core/firewall/facts.h"
 #include "firewall/state.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 

@@ -11,9 +11,9 @@
 #include "drivers/port_links.h"
 #include "firewall/state.h"
 #include "io/fs.h"
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 #define MODULES_PERIOD (30 * ATL_SECOND)
 enum { ROUTES_MAX = 1 << 16 };

@@ -12,9 +12,9 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/fnv.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/stored_format.h"
 
 #define REPAIR_PERIOD (1500 * ATL_MS)
 /* By then the interfaces file names the move, or the change has failed. No repair runs during a change. */

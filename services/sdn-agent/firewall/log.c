@@ -17,8 +17,8 @@
 #include "drivers/devices_socket.h"
 #include "firewall/state.h"
 #include "io/fs.h"
-#include "pure/acl.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/text.h"
 
 #define GUEST_END     "the rules of the guest were deleted"
 #define REVISION_FILE "firewall.log.revision"

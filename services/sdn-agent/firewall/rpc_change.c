@@ -7,7 +7,7 @@
 #include "core/firewall/facts.h"
 #include "firewall/state.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/collection.h"
 
 enum { FILE_MIB = 1, CLUSTER_FILE_MIB = 4, USERS_NAMED = 10, API_PORT = 8006, CLIENT_PORT = 49152 };

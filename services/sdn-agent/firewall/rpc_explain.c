@@ -6,7 +6,7 @@
 #include "core/firewall/explain.h"
 #include "core/firewall/receiver.h"
 #include "firewall/state.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 

@@ -6,8 +6,8 @@
 #include "atoll/firewall/v1/objects.atl.h"
 #include "atoll/firewall/v1/rules.atl.h"
 #include "firewall/state.h"
-#include "pure/acl.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 

@@ -6,7 +6,7 @@
 #include "core/firewall/log_line.h"
 #include "drivers/port_links.h"
 #include "firewall/state.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
 #include "zones/state.h"
 
 struct report {

@@ -3,7 +3,7 @@
 
 #include "atoll/network/v1/network.msg.h"
 #include "host/host.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 #include "sdn.h"
 #include "zones/state.h"
 

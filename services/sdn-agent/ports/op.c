@@ -12,8 +12,8 @@
 #include "drivers/port_links.h"
 #include "io/log.h"
 #include "ports/keeper.h"
-#include "pure/firewall_file.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
+#include "pure/config/firewall_file.h"
 #include "zones/zones.h"
 
 enum { OPS_MAX = 1024 };

@@ -5,7 +5,7 @@
 #include "drivers/port_links.h"
 #include "io/log.h"
 #include "ports/keeper.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "zones/zones.h"
 
 static const struct sdn_port *find_port(const struct sdn_port_keeper *keeper, const char *name)

@@ -4,10 +4,10 @@
 #include "drivers/port_links.h"
 #include "firewall/state.h"
 #include "ports/keeper.h"
-#include "pure/array.h"
-#include "pure/exemptions.h"
-#include "pure/guest_identity.h"
-#include "pure/stored_format.h"
+#include "pure/base/array.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/exemptions.h"
+#include "pure/formats/stored_format.h"
 #include "zones/zones.h"
 
 static void on_separation_input(const char *path, const struct atl_file *file, void *user)

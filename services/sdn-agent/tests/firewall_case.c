@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 #include "zones_case.h"
 
 struct atl_fw_file *firewall_case_file(const char *text, const char *path, struct atl_arena *arena)

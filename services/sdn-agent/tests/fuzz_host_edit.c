@@ -10,8 +10,8 @@
 #include "core/host/transition.h"
 #include "core/host/trial.h"
 #include "core/host/uplink.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

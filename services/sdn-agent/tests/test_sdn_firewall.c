@@ -8,7 +8,7 @@
 #include "core/firewall/nat.h"
 #include "firewall_case.h"
 #include "io/fs.h"
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 
 #define FOLDER "services/sdn-agent/tests/"
 #define GUEST  "== firewall/100.fw\n"

@@ -8,7 +8,7 @@
 #include "core/host/transition.h"
 #include "core/host/trial.h"
 #include "core/host/uplink.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 #define FOLDER "services/sdn-agent/tests/interfaces/"
 

@@ -12,7 +12,7 @@
 #include "core/firewall/paths.h"
 #include "core/zones/check.h"
 #include "firewall_case.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "zones_case.h"
 
 enum outcome { IS_SET_ALREADY, ACTS, IS_REFUSED, WARNS, IS_SILENT, WARNS_BUT_ACTS };

@@ -2,7 +2,7 @@
 #include "atl_test.h"
 
 #include "core/plan.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const char quickstart[] = "auto vmbr0\n"
                                  "iface vmbr0 inet static\n"

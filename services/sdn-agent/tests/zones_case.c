@@ -7,7 +7,7 @@
 #include "core/zones/check.h"
 #include "core/zones/frr.h"
 #include "core/zones/plan.h"
-#include "pure/exemptions.h"
+#include "pure/config/exemptions.h"
 
 const char *zones_case_file(const char *text, const char *name, struct atl_arena *arena)
 {

@@ -4,7 +4,7 @@
 
 #include "bus/directory.h"
 #include "core/zones/check.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/collection.h"
 #include "zones/state.h"
 

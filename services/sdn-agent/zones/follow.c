@@ -5,9 +5,9 @@
 #include "drivers/port_links.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/exemptions.h"
-#include "pure/fnv.h"
-#include "pure/stored_format.h"
+#include "pure/base/fnv.h"
+#include "pure/config/exemptions.h"
+#include "pure/formats/stored_format.h"
 #include "zones/state.h"
 
 #define PASS_PERIOD  (10 * ATL_SECOND)

@@ -7,7 +7,7 @@
 #include "core/zones/wireguard.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "zones/state.h"
 
 #define PUBLISH_TIMEOUT (10 * ATL_SECOND)

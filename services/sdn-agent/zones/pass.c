@@ -6,8 +6,8 @@
 #include "drivers/devices.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
-#include "pure/exemptions.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/exemptions.h"
 #include "zones/state.h"
 
 enum { ROUNDS_MAX = 5, STEPS_NAMED = 20, RESOLVER_BYTES_MAX = 1 << 16 };

@@ -3,8 +3,8 @@
 #include "atoll/network/v1/root.msg.h"
 #include "core/zones/frr.h"
 #include "io/log.h"
-#include "pure/fnv.h"
-#include "pure/pack.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/pack.h"
 #include "zones/state.h"
 
 #define JOB_TIMEOUT (150 * ATL_SECOND)

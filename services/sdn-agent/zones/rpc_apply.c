@@ -13,7 +13,7 @@
 #include "core/zones/private.h"
 #include "drivers/devices.h"
 #include "io/random.h"
-#include "pure/files.h"
+#include "pure/config/files.h"
 #include "task/request.h"
 #include "zones/sections.h"
 

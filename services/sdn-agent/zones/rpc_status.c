@@ -7,8 +7,8 @@
 #include "bus/handlers.h"
 #include "bus/index.h"
 #include "core/ports/port.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 #include "zones/state.h"
 
 /* `vnet` NULL asks for the zone, which has the errors of all its vnets. */

@@ -3,7 +3,7 @@
 
 #include "atoll/sdn/v1/status.msg.h"
 #include "core/zones/wireguard.h"
-#include "pure/base64.h"
+#include "pure/formats/base64.h"
 #include "zones/state.h"
 
 struct view {

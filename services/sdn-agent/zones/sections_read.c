@@ -4,7 +4,7 @@
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/sdn/v1/routing.msg.h"
 #include "core/zones/check.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/cache_text.h"
 #include "zones/sections.h"
 

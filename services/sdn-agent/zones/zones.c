@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 

@@ -3,11 +3,11 @@
 
 #include <stdlib.h>
 
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/json_read.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
+#include "pure/storage/storage_map.h"
 
 static bool is_part(const char *part, const char *key)
 {

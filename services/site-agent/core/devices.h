@@ -5,7 +5,7 @@
 #include "atoll/network/v1/network.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/guest.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Returns the first row of a list reply with this text in a member, or NULL. The member may be NULL. */
 #define SITE_FIND_ROW(list, member, text)                                                                    \
@@ -78,7 +78,7 @@ char *site_property_get(const char *text, const char *key, struct atl_arena *are
 char *site_property_set(const char *text, const char *key, const char *value, struct atl_arena *arena);
 
 struct site_mapping {
-    const char *storages; /* as in pure/storage_map.h; may be NULL, like the next */
+    const char *storages; /* as in pure/storage/storage_map.h; may be NULL, like the next */
     const char *bridges;
     /* For the way back: the devices as they were. A new device follows the pairs backwards. */
     const struct site_devices *originals;

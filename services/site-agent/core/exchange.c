@@ -3,10 +3,10 @@
 
 #include "atoll/site/v1/view.msg.h"
 #include "atoll/task/v1/task.atl.h"
-#include "pure/json_write.h"
-#include "pure/remote.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
+#include "pure/codec/json_write.h"
+#include "pure/codec/remote.h"
 
 #define PATH_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~/%:@!+=,"
 

@@ -3,7 +3,7 @@
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 const struct atl_message *site_guest_table(const char *type)
 {

@@ -4,7 +4,7 @@
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
-#include "pure/remote.h"
+#include "pure/codec/remote.h"
 
 struct site_guest_settings {
     const Atoll__Qemu__V1__Config *vm; /* NULL for a container */

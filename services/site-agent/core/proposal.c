@@ -2,8 +2,8 @@
 #include "core/proposal.h"
 
 #include "atoll/site/v1/site.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 static void list_choices(Atoll__Site__V1__MoveProposal *proposal, const struct site_host *host,
                          const char *type, struct atl_arena *arena)

@@ -1,10 +1,10 @@
 /* Compares the releases of two clusters; see release.h. */
 #include "core/release.h"
 
-#include "pure/arena.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/arena.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 struct site_release {
     uint64_t major;

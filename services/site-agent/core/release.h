@@ -2,7 +2,7 @@
 #ifndef SITE_CORE_RELEASE_H
 #define SITE_CORE_RELEASE_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /*
  * Accepts equal and neighbouring releases. own: "0.4.1". repoid: "atoll-0.3.0", as a node of the site gives

@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/guest_identity.h"
-#include "pure/json_write.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/codec/json_write.h"
 
 #define TASK_PATH "/nodes/{node}/tasks/{upid}"
 

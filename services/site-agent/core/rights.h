@@ -3,8 +3,8 @@
 #define SITE_CORE_RIGHTS_H
 
 #include "core/rows.h"
-#include "pure/acl_site.h"
-#include "pure/codec.h"
+#include "pure/access/acl_site.h"
+#include "pure/codec/codec.h"
 
 enum { SITE_OWNERS_MAX = 1024 };
 

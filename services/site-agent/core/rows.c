@@ -6,9 +6,9 @@
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/cluster/v1/warnings.atl.h"
 #include "atoll/site/v1/view.atl.h"
-#include "pure/letters.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/letters.h"
 
 static const struct atl_message *const tables[SITE_LISTS] = {
     [SITE_RESOURCES] = &atl_msg_cluster_v1_ResourcesRow,

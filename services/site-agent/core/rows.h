@@ -2,9 +2,9 @@
 #ifndef SITE_CORE_ROWS_H
 #define SITE_CORE_ROWS_H
 
-#include "pure/contract.h"
-#include "pure/json_read.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
+#include "pure/codec/contract.h"
+#include "pure/formats/json_read.h"
 
 enum site_list { SITE_RESOURCES, SITE_TASKS, SITE_WARNINGS, SITE_UPDATES, SITE_LISTS };
 

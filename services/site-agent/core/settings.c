@@ -2,12 +2,12 @@
 #include "core/settings.h"
 
 #include "atoll/site/v1/site.atl.h"
-#include "pure/base64.h"
-#include "pure/ip.h"
-#include "pure/number.h"
-#include "pure/pack.h"
-#include "pure/site_proof.h"
-#include "pure/text.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/ip.h"
 
 #define INVITATION_MARK "atoll-site-1:"
 #define NAME_BYTES      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"

@@ -3,7 +3,7 @@
 #define SITE_CORE_SETTINGS_H
 
 #include "atoll/site/v1/site.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 #define SITE_LOCAL  "local" /* names this cluster */
 #define SITE_TOKENS "priv/sites/"

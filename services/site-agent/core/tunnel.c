@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
 
 bool site_tunnel_needs_copy(const struct site_devices *devices, const struct site_host *host)
 {

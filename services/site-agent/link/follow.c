@@ -3,8 +3,8 @@
 #include "io/wait.h"
 #include "link/link.h"
 #include "link/updates.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 #define POLL_PERIOD (5 * ATL_SECOND)
 #define EVENT_PAUSE (500 * ATL_MS) /* one pass serves all events of this time */

@@ -6,8 +6,8 @@
 #include "atoll/site/v1/site.atl.h"
 #include "atoll/site/v1/view.msg.h"
 #include "io/loop.h"
-#include "pure/pack.h"
-#include "pure/url.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/url.h"
 
 #define CONNECT_TIMEOUT (5 * ATL_SECOND)
 #define READ_TIMEOUT    (15 * ATL_SECOND)

@@ -17,8 +17,8 @@
 #include "http/websocket.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/pack.h"
-#include "pure/url.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/url.h"
 
 enum { ACCEPT_MS = 10000, STALL_S = 60, PIECE = 16384, REFUSAL_MAX_BYTES = 1 << 16 };
 

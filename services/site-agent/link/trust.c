@@ -5,9 +5,9 @@
 #include "core/release.h"
 #include "io/random.h"
 #include "link/link.h"
-#include "pure/base64.h"
-#include "pure/site_proof.h"
-#include "pure/url.h"
+#include "pure/access/site_proof.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/url.h"
 #include "service/service.h"
 
 enum { AUTHORITY_MAX_BYTES = 6000 };

@@ -2,9 +2,9 @@
 #include "link/updates.h"
 
 #include "io/wait.h"
-#include "pure/backoff.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/backoff.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 #define UPDATES_PERIOD (30 * ATL_MINUTE)
 #define FIRST_RECOUNT  (15 * ATL_SECOND)

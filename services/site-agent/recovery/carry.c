@@ -8,8 +8,8 @@
 #include "atoll/firewall/v1/rules.msg.h"
 #include "atoll/pool/v1/pool.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "recovery/needs.h"
 
 /* One object or guest. */

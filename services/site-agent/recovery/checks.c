@@ -1,7 +1,7 @@
 /* The check that a guest has come up. It runs inside the guest, so it also works in a closed network. */
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 #define LIST_SOCKETS "cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep ' 0A '; true"

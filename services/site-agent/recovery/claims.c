@@ -4,9 +4,9 @@
  */
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "core/settings.h"
-#include "pure/pack.h"
-#include "pure/site_proof.h"
-#include "pure/text.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "recovery/run.h"
 
 struct claims {

@@ -1,7 +1,7 @@
 /* Takes several guests through their steps at once, and keeps the report current. */
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "io/crash.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 #include "task/wait.h"
 

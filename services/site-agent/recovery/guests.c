@@ -1,7 +1,7 @@
 /* The lock, the tasks and the HA resource of a guest at either site. */
 #include "atoll/ha/v1/ha.msg.h"
 #include "atoll/task/v1/task.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 #include "task/wait.h"
 

@@ -1,10 +1,10 @@
 /* Keeps the list of a plan's guests, because a lost site can no longer tell. */
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/guest_identity.h"
-#include "pure/lines.h"
-#include "pure/map.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/lines.h"
 #include "recovery/run.h"
 
 /* Returns a copy without the blanks at its ends, or NULL in place of an empty one. text may be NULL. */

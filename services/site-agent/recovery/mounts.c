@@ -1,7 +1,7 @@
 /* Gives a container that returns the volumes of its old guest that no backup has. */
 #include "atoll/lxc/v1/lxc.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 static enum atl_code read_mounts(const struct site_guest *guest, struct site_devices *ret_devices,

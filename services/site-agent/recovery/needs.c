@@ -10,8 +10,8 @@
 #include "atoll/firewall/v1/common.msg.h"
 #include "atoll/firewall/v1/firewall.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 const struct site_need_kind site_need_kinds[SITE_KINDS] = {
     {"alias", site_list_aliases, NULL},

@@ -6,7 +6,7 @@
 #include "atoll/firewall/v1/objects.msg.h"
 #include "atoll/firewall/v1/rules.msg.h"
 #include "atoll/pool/v1/pool.msg.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static void add_object(const struct site_api *api, struct site_objects *list, const char *name,
                        const ProtobufCMessage *row, const ProtobufCMessage *request)

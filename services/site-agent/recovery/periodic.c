@@ -1,8 +1,8 @@
 /* The work that no user asks for: checks, scheduled rehearsals, the lock of old guests, and clean-ups. */
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "io/zone.h"
-#include "pure/calendar.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/calendar.h"
 #include "recovery/run.h"
 
 enum { CHECK_PERIOD_S = 600, RETRY_PERIOD_S = 30 };

@@ -1,11 +1,11 @@
 /* The closed networks and the copies of a rehearsal. All are on one node, which the state names before they
  * exist. */
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/guest_identity.h"
-#include "pure/isolate.h"
-#include "pure/text.h"
+#include "pure/access/isolate.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
 #include "recovery/run.h"
 
 static char *bridge_prefix(struct site_run *run)

@@ -2,7 +2,7 @@
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/settings.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 static bool fill_plan_row(const struct atl_query *query, const char *id, void *row)

@@ -1,5 +1,5 @@
 /* Checks the request for a run, and starts its task. */
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 /* Only silence counts as a loss. A site that refuses the token or has another certificate runs its guests. */

@@ -4,7 +4,7 @@
 
 #include "core/recovery/guard.h"
 #include "core/recovery/history.h"
-#include "pure/preview.h"
+#include "pure/codec/preview.h"
 #include "worker/api.h"
 
 #define SITE_PLAN_FOLDER ".state/recovery/%s/"

@@ -10,7 +10,7 @@
 #include "atoll/storage/v1/key.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/settings.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 #define SYNC_JOB  "pull"

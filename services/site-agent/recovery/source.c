@@ -2,8 +2,8 @@
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 enum { SHUTDOWN_TIMEOUT_S = 600 };

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 #include "recovery/run.h"
 #include "task/wait.h"
 

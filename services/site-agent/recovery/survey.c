@@ -5,10 +5,10 @@
 #include "atoll/backup/v1/config.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
 #include "recovery/run.h"
 
 struct survey {

@@ -1,6 +1,6 @@
 /* The jobs that bring the backups of a plan to this site. */
 #include "atoll/datastore/v1/datastore.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 #include "task/wait.h"
 

@@ -2,10 +2,10 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/guest_identity.h"
-#include "pure/temporary.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/temporary.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
 #include "recovery/run.h"
 
 struct restore {

@@ -3,7 +3,7 @@
 
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 #define PATIENCE ATL_MINUTE

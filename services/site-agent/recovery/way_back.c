@@ -4,8 +4,8 @@
  */
 #include "atoll/storage/v1/namespace.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 #include "recovery/run.h"
 
 /* Several clusters may watch one site, and have plans of one name. */

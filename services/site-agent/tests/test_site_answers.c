@@ -6,7 +6,7 @@
 #include "core/exchange.h"
 #include "core/release.h"
 #include "core/tunnel.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "task/wait.h"
 
 #define UPID "UPID:n2:00001A2B:0F00BA11:65A1B2C3:qmstart:100:root@pam:"

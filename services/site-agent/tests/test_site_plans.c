@@ -6,8 +6,8 @@
 #include "core/devices.h"
 #include "core/recovery/guard.h"
 #include "core/recovery/history.h"
-#include "pure/array.h"
-#include "pure/json_write.h"
+#include "pure/base/array.h"
+#include "pure/codec/json_write.h"
 
 static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
 {

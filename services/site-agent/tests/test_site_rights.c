@@ -4,8 +4,8 @@
 #include "atoll/site/v1/view.msg.h"
 #include "core/exchange.h"
 #include "core/settings.h"
-#include "pure/site_proof.h"
-#include "pure/text.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/text.h"
 
 #define GUESTS                                                                                               \
     "[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"vmid\":100,\"pool\":\"shop\"},{\"id\":\"lxc/"                 \

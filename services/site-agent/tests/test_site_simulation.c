@@ -9,9 +9,9 @@
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "core/recovery/guard.h"
 #include "core/recovery/history.h"
-#include "pure/array.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 /* The site also has a guest with the id that the first one gets here. */
 enum { FIRST_ID = 100, OFFSET = 2, GUESTS = 3, IDS = GUESTS + OFFSET, EVENTS = 150, THERE = 0, HERE = 1 };

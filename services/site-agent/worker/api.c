@@ -11,8 +11,8 @@
 #include "client/bus.h"
 #include "core/exchange.h"
 #include "core/settings.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 
 struct site_api site_api_of(struct atl_oneshot *call, struct atl_arena *scratch, const char *site)

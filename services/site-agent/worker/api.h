@@ -9,8 +9,8 @@
 #include "atoll/start/v1/check.atl.h"
 #include "client/guest.h"
 #include "core/devices.h"
-#include "pure/collection.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
+#include "pure/config/collection.h"
 #include "service/oneshot.h"
 
 ATL_ONESHOT_DECLARE(site_v1_Sites);
@@ -31,7 +31,7 @@ struct site_api site_api_of(struct atl_oneshot *call, struct atl_arena *scratch,
 /* Errors: ATL_E_DENIED the person lacks the role Administrator there. */
 ATL_MUST_CHECK enum atl_code site_api_require_admin(const struct site_api *api, struct atl_error *err);
 
-/* Returns a client in the scratch. A site's answers are read as pure/remote.h describes. */
+/* Returns a client in the scratch. A site's answers are read as pure/codec/remote.h describes. */
 const struct atl_client *site_client(const struct site_api *api);
 /* Calls a method of this cluster that has no path, as config-store. ret_output may be NULL. */
 ATL_MUST_CHECK enum atl_code site_api_send(const struct site_api *api, const char *node,

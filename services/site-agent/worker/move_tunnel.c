@@ -8,9 +8,9 @@
 #include "atoll/site/v1/site.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/tunnel.h"
-#include "pure/array.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_map.h"
 
 /* Each privilege takes effect only on the paths that the token gets the role on. */
 #define PRIVILEGES "Sys.Incoming,Sys.Audit,VM.Allocate,VM.Config.HWType,Datastore.AllocateSpace,SDN.Use"

@@ -5,11 +5,11 @@
 #include "atoll/site/v1/view.msg.h"
 #include "core/settings.h"
 #include "io/random.h"
-#include "pure/assertion.h"
-#include "pure/base64.h"
-#include "pure/pack.h"
-#include "pure/site_proof.h"
-#include "pure/text.h"
+#include "pure/access/assertion.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/base64.h"
 #include "worker/api.h"
 
 /* --- the invitation --- */

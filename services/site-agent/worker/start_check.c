@@ -1,7 +1,7 @@
 /* Asks a node of any site whether a guest that it does not have yet could start there. */
 #include "atoll/node/v1/arrival.atl.h"
 #include "atoll/start/v1/check.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "worker/api.h"
 
 /* The move brings the volumes, and maps the networks. A container's paths must exist at the target. */

@@ -3,9 +3,9 @@
 
 #include "atoll/access/v1/access.msg.h"
 #include "core/settings.h"
-#include "pure/array.h"
-#include "pure/map.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 #include "worker/api.h"
 

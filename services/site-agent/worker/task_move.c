@@ -6,9 +6,9 @@
 #include "core/proposal.h"
 #include "core/settings.h"
 #include "io/wait.h"
-#include "pure/pack.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/storage/storage_map.h"
 #include "worker/api.h"
 #include "worker/move_tunnel.h"
 

@@ -1,7 +1,7 @@
 /* Runs the rolling upgrade of one site after the other. Each site drives its own nodes. */
 #include "atoll/node/v1/care.msg.h"
 #include "core/settings.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 #include "worker/api.h"
 

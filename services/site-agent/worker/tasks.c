@@ -1,6 +1,6 @@
 /* Follows and stops the tasks of this cluster or of a site. */
 #include "atoll/task/v1/task.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 #include "worker/api.h"
 

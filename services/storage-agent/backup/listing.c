@@ -4,11 +4,11 @@
 
 #include "atoll/storage/v1/job.msg.h"
 #include "backup/listing.h"
-#include "pure/archive_name.h"
-#include "pure/array.h"
-#include "pure/backup_jobs.h"
-#include "pure/former_guest.h"
-#include "pure/storage_types.h"
+#include "pure/base/array.h"
+#include "pure/guest/former_guest.h"
+#include "pure/storage/archive_name.h"
+#include "pure/storage/backup_jobs.h"
+#include "pure/storage/storage_types.h"
 #include "tree/bin.h"
 
 enum { PROTECTED_DEFAULT = 5 };

@@ -8,9 +8,9 @@
 #include "bus/directory.h"
 #include "bus/handlers.h"
 #include "core/inventory.h"
-#include "pure/array.h"
-#include "pure/pack.h"
-#include "pure/retired.h"
+#include "pure/access/retired.h"
+#include "pure/base/array.h"
+#include "pure/codec/pack.h"
 #include "tree/bin.h"
 
 static const atl_ns source_wait = 20 * ATL_SECOND;

@@ -5,8 +5,8 @@
 #include "backup/listing.h"
 #include "backup/rights.h"
 #include "bus/handlers.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "task/preview.h"
 
 static const char *retention_of(struct storage_job *job)

@@ -8,7 +8,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "backup/server.h"
 #include "bus/handlers.h"
-#include "pure/storage_types.h"
+#include "pure/storage/storage_types.h"
 
 struct reading {
     struct storage_config *config;

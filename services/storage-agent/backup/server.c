@@ -11,7 +11,7 @@
 #include "core/secrets.h"
 #include "drivers/pbs.h"
 #include "io/random.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 #include "tree/cache_text.h"
 
 static enum atl_code generate_key(struct atl_arena *arena, const char **ret_text, struct atl_error *err)

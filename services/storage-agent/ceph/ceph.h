@@ -4,7 +4,7 @@
 
 #include "atoll/ceph/v1/job.msg.h"
 #include "atoll/task/v1/common.atl.h"
-#include "pure/ceph.h"
+#include "pure/storage/ceph.h"
 #include "service/forward.h"
 #include "storage.h"
 

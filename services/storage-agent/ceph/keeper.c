@@ -13,7 +13,7 @@
 #include "ha/paths.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { DRAIN_LASTS_S = 6 * 3600 };
 #define PERIOD       ATL_MINUTE

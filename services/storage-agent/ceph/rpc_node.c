@@ -6,7 +6,7 @@
 #include "ceph/ceph.h"
 #include "core/disks.h"
 #include "io/log.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "worker/worker.h"
 
 /* The keeper writes the record again within a minute. */

@@ -10,8 +10,8 @@
 #include "core/plan.h"
 #include "files/files.h"
 #include "files/tree.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
 
 static const char *identity_of(const struct storage_job *job, const struct storage_definition *storage,
                                struct atl_arena *arena)

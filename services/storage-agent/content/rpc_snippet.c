@@ -8,7 +8,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "io/fs.h"
-#include "pure/digest.h"
+#include "pure/formats/digest.h"
 #include "storage.h"
 
 enum { SNIPPET_MAX = 1 << 20 };

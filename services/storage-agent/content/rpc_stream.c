@@ -4,7 +4,7 @@
 #include "atoll/local/v1/local.msg.h"
 #include "atoll/storage/v1/job.msg.h"
 #include "content/volume_tasks.h"
-#include "pure/storage_types.h"
+#include "pure/storage/storage_types.h"
 
 static enum atl_code check_native(struct storage_job *job, const char *text)
 {

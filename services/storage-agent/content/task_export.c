@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "content/volume_tasks.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 #include "tools/folder_tar.h"
 #include "tools/run.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
 
 #define PREFIX "layer-"
 

@@ -7,10 +7,10 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/chain.h"
 #include "core/types.h"
-#include "pure/array.h"
-#include "pure/import_lock.h"
-#include "pure/lines.h"
-#include "pure/storage_types.h"
+#include "pure/base/array.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/import_lock.h"
+#include "pure/storage/storage_types.h"
 
 static const struct atl_collection storages = {.path = "storage.cfg",
                                                .table = &atl_msg_storage_v1_Entry,

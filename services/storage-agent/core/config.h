@@ -12,10 +12,10 @@
 
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/volume.h"
-#include "pure/codec.h"
-#include "pure/collection.h"
-#include "pure/storage_types.h"
-#include "pure/warnings.h"
+#include "pure/codec/codec.h"
+#include "pure/config/collection.h"
+#include "pure/formats/warnings.h"
+#include "pure/storage/storage_types.h"
 
 enum { STORAGE_STORAGES_MAX = 256 }; /* no more can be added; a longer file is still read */
 

@@ -7,11 +7,11 @@
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/report.h"
 #include "core/unlisted.h"
-#include "pure/array.h"
-#include "pure/collection.h"
-#include "pure/lines.h"
-#include "pure/replica_record.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/replica_record.h"
 
 enum { COMMANDS_MAX = 3, UNCHECKED_MAX = 512, NAMED_MAX = 8 };
 

@@ -8,7 +8,7 @@
 #include "atoll/cluster/v1/check.pb-c.h"
 #include "atoll/guest/v1/repairs.pb-c.h"
 #include "core/uses.h"
-#include "pure/ties.h"
+#include "pure/guest/ties.h"
 
 enum { STORAGE_FINDINGS_MAX = 1000 }; /* further ones are only counted */
 enum storage_round { STORAGE_ROUND_OWN, STORAGE_ROUND_SEARCH };

@@ -5,8 +5,8 @@
 
 #include "atoll/disk/v1/disk.atl.h"
 #include "atoll/storage/v1/storage.msg.h"
-#include "pure/codec.h"
-#include "pure/storage_types.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/storage_types.h"
 
 static bool is_equal(const char *text, const char *other)
 {

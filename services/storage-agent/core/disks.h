@@ -5,8 +5,8 @@
 #include "atoll/disk/v1/disk.msg.h"
 #include "atoll/disk/v1/job.msg.h"
 #include "core/uses.h"
-#include "pure/acl.h"
-#include "pure/preview.h"
+#include "pure/access/acl.h"
+#include "pure/codec/preview.h"
 
 /* A folder, volume group or pool, by the type of its storage. */
 struct storage_place {

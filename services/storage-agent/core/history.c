@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 #define GENERATION_PREFIX "__replica_"
 #define BACKUP_PREFIX     "vzdump_"

@@ -8,8 +8,8 @@
 #ifndef STORAGE_CORE_HISTORY_H
 #define STORAGE_CORE_HISTORY_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 #define STORAGE_MOVE_SNAPSHOT "__move__" /* the state of a volume during its transfer */
 

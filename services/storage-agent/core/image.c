@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/plan.h"
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 static uint32_t be32(const uint8_t *at)
 {

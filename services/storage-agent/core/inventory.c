@@ -6,11 +6,11 @@
 
 #include "atoll/backup/v1/inventory.msg.h"
 #include "core/uses.h"
-#include "pure/array.h"
-#include "pure/former_guest.h"
-#include "pure/guest_identity.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/guest/former_guest.h"
 
 struct inventory_id {
     uint32_t vmid;

@@ -10,9 +10,9 @@
 #include "atoll/backup/v1/inventory.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/prune.h"
-#include "pure/bin.h"
-#include "pure/former_guest.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
+#include "pure/guest/bin.h"
+#include "pure/guest/former_guest.h"
 
 /* Add all files first, then the backups, then the bin. It borrows all arguments. */
 struct storage_inventory {

@@ -5,7 +5,7 @@
 #include "atoll/ha/v1/state.pb-c.h"
 #include "atoll/storage/v1/lock.pb-c.h"
 #include "core/config.h"
-#include "pure/worker_verb.h"
+#include "pure/storage/worker_verb.h"
 
 /* Storages on one volume group have one lock. */
 const char *storage_lock_name(const struct storage_definition *storage, struct atl_arena *arena);

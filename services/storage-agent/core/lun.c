@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/storage_types.h"
-#include "pure/volid.h"
+#include "pure/storage/storage_types.h"
+#include "pure/storage/volid.h"
 
 bool storage_volume_of_lun(const char *name, struct storage_volume *ret_volume)
 {

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_types.h"
 
 static bool is_offered(const struct storage_offer *offer, const char *stream, struct atl_arena *arena)
 {

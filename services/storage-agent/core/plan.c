@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { CLOUDINIT_SIZE = 4 << 20 };
 

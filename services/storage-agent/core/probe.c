@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/image.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct signature {
     const char *name; /* the text of an enum storage_format, unless advice is set */

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.atl.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/guest_identity.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/guest_identity.h"
 
 void storage_present_guests_add(struct storage_present_guests *guests,
                                 Atoll__Storage__V1__PresentGuest *guest, struct atl_arena *arena)

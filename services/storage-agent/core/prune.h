@@ -4,9 +4,9 @@
 
 #include "atoll/storage/v1/job.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/arena.h"
-#include "pure/map.h"
-#include "pure/retention.h"
+#include "pure/base/arena.h"
+#include "pure/base/map.h"
+#include "pure/storage/retention.h"
 
 enum storage_mark { STORAGE_KEEP, STORAGE_REMOVE, STORAGE_PROTECTED, STORAGE_RENAMED };
 

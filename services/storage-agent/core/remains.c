@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 /* Clients allocate a volume before they create its guest. Such a volume needs no record at first. */
 enum { FORGOTTEN_AFTER_S = 24 * 3600 };

@@ -1,8 +1,8 @@
-/* Decides which ids are retired (pure/retired.h), from what the nodes have found. */
+/* Decides which ids are retired (pure/access/retired.h), from what the nodes have found. */
 #ifndef STORAGE_CORE_REMAINS_H
 #define STORAGE_CORE_REMAINS_H
 
-#include "pure/retired.h"
+#include "pure/access/retired.h"
 
 /* What has one id. */
 struct storage_remains {

@@ -3,7 +3,7 @@
 #define STORAGE_CORE_REPORT_H
 
 #include "atoll/cluster/v1/check.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Sentences are wrapped to 80 columns. Commands are not, so that they can be copied. */
 char *storage_report_text(const Atoll__Cluster__V1__GuestCheckReply *reply, struct atl_arena *arena);

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { SHORT_FINGERPRINT = 8 * 3 - 1 };
 

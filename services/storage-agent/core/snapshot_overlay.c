@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 enum {
     VERSION_AT = 4,

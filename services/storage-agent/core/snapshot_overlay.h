@@ -2,7 +2,7 @@
 #ifndef STORAGE_CORE_SNAPSHOT_OVERLAY_H
 #define STORAGE_CORE_SNAPSHOT_OVERLAY_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct storage_image_file {
     uint64_t length;

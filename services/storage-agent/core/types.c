@@ -6,10 +6,10 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "backup/format/snapshot.h"
 #include "core/prune.h"
-#include "pure/lines.h"
-#include "pure/storage_types.h"
-#include "pure/utf8.h"
-#include "pure/wipe_rate.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/utf8.h"
+#include "pure/storage/storage_types.h"
+#include "pure/storage/wipe_rate.h"
 
 #define BIT(x) (1U << (x))
 

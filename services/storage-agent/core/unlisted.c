@@ -6,8 +6,8 @@
 
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/plan.h"
-#include "pure/array.h"
-#include "pure/replica_record.h"
+#include "pure/base/array.h"
+#include "pure/storage/replica_record.h"
 
 enum { UNLISTED_MAX = 1000 };
 

@@ -2,7 +2,7 @@
 #ifndef STORAGE_CORE_USAGE_H
 #define STORAGE_CORE_USAGE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct storage_usage {
     uint64_t total_bytes;

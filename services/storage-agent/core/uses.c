@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "core/plan.h"
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 uint32_t storage_guest_of_path(const char *path, bool *ret_container)
 {

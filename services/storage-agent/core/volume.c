@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "core/lun.h"
-#include "pure/archive_name.h"
-#include "pure/letters.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/base/text.h"
+#include "pure/formats/letters.h"
+#include "pure/formats/utf8.h"
+#include "pure/storage/archive_name.h"
 
 static const char *const content_texts[STORAGE_CONTENTS] = {
     [STORAGE_IMAGES] = "images", [STORAGE_ROOTDIR] = "rootdir", [STORAGE_VZTMPL] = "vztmpl",

@@ -13,8 +13,8 @@
 #ifndef STORAGE_CORE_VOLUME_H
 #define STORAGE_CORE_VOLUME_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum storage_content {
     STORAGE_IMAGES,

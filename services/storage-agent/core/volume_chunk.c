@@ -1,7 +1,7 @@
 /* Framing and pacing of volume transfers; see volume_chunk.h. */
 #include "core/volume_chunk.h"
 
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 void storage_volume_chunk_pack(const struct storage_volume_chunk *chunk,
                                uint8_t ret_head[STORAGE_VOLUME_CHUNK_HEAD])

@@ -10,8 +10,8 @@
 #ifndef STORAGE_CORE_VOLUME_CHUNK_H
 #define STORAGE_CORE_VOLUME_CHUNK_H
 
-#include "pure/base.h"
-#include "pure/error.h"
+#include "pure/base/base.h"
+#include "pure/base/error.h"
 
 enum {
     STORAGE_VOLUME_CHUNK_HEAD = 13,

@@ -4,7 +4,7 @@
 
 #include "bus/directory.h"
 #include "disks/disks.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 enum { DEVICES_MAX = 255 };
 

@@ -5,7 +5,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "disks/disks.h"
-#include "pure/calendar.h"
+#include "pure/formats/calendar.h"
 
 enum { ARC_MIN_MIB = 64 };
 

@@ -5,7 +5,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "disks/disks.h"
 #include "io/wait.h"
-#include "pure/foreign.h"
+#include "pure/base/foreign.h"
 #include "task/preview.h"
 #include "worker/worker.h"
 

@@ -1,5 +1,5 @@
 /*
- * Removes entries of the bin (pure/bin.h). All functions block, and work in a thread or in a task.
+ * Removes entries of the bin (pure/guest/bin.h). All functions block, and work in a thread or in a task.
  *
  * A record is marked before its first volume goes, so nobody restores half an entry. These functions remove
  * only the volumes on one storage; volumes/bin_keeper.c removes the rest of a marked entry. A storage that
@@ -9,7 +9,7 @@
 #define STORAGE_DRIVERS_BIN_H
 
 #include "drivers/driver.h"
-#include "pure/bin.h"
+#include "pure/guest/bin.h"
 #include "worker/worker.h"
 
 /* Removes unpacked templates, and then entries, until usage->avail_bytes reaches `bytes`. Updates it. Removes

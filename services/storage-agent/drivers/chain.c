@@ -9,8 +9,8 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "drivers/dir.h"
-#include "pure/array.h"
-#include "pure/json_write.h"
+#include "pure/base/array.h"
+#include "pure/codec/json_write.h"
 #include "tools/run.h"
 #include "tools/zeros.h"
 

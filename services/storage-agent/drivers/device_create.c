@@ -15,8 +15,8 @@
 #include "drivers/bin.h"
 #include "drivers/device.h"
 #include "io/lock.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 #include "tools/zeros.h"
 
 enum { HEAD_BYTES = 1 << 20 }; /* a guest must not find the partitions or signatures of an earlier one */

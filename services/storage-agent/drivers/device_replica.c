@@ -25,8 +25,8 @@
 #include "drivers/replica.h"
 #include "drivers/scratch.h"
 #include "io/lock.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
 #include "tools/run.h"
 
 #define NEXT      "next-"

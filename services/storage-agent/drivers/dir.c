@@ -16,7 +16,7 @@
 #include "drivers/dir_templates.h"
 #include "drivers/mounted.h"
 #include "drivers/replica.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { ENTRIES_MAX = 100000, BASES_MAX = 16 };
 

@@ -8,7 +8,7 @@
 #include "drivers/bin.h"
 #include "drivers/dir.h"
 #include "io/lock.h"
-#include "pure/archive_name.h"
+#include "pure/storage/archive_name.h"
 
 /* The task holds a shared lock on the folder, because its file has no name yet. */
 bool dir_receives_backup(const struct storage_definition *storage)

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/foreign.h"
+#include "pure/base/buf.h"
+#include "pure/base/foreign.h"
 #include "tools/run.h"
 
 #define NAME_MEMBER "\"name\": \""

@@ -14,7 +14,7 @@
 
 #include "drivers/bin.h"
 #include "io/lock.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tools/run.h"
 
 #define PLACEHOLDER_HEAD "Atoll is writing this volume in "

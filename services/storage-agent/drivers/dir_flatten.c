@@ -8,7 +8,7 @@
 
 #include <unistd.h>
 
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 #include "tools/run.h"
 
 struct flatten_op {

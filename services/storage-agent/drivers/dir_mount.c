@@ -11,7 +11,7 @@
 
 #include "drivers/dir.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const char *mount_records(struct atl_arena *arena)
 {

@@ -17,9 +17,9 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/thread.h"
-#include "pure/fnv.h"
-#include "pure/mount_table.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/mount_table.h"
 
 enum { MOUNTS_MAX_BYTES = 16 << 20 };
 enum { SILENCE_S = 10 };            /* a sleeping disk wakes up sooner */

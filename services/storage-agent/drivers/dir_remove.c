@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "io/lock.h"
-#include "pure/archive_name.h"
+#include "pure/storage/archive_name.h"
 
 /* Sidecar of a backup: "FILE.notes", "FILE.protected", "FILE.identity", "FILE.sha256". */
 static void sidecar_name(char *name, size_t size, const struct storage_volume *volume, const char *kind)

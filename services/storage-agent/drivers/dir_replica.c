@@ -22,8 +22,8 @@
 #include "drivers/dir.h"
 #include "drivers/replica.h"
 #include "io/lock.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "tools/run.h"
 
 #define INFIX       "@replica."

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "drivers/bin.h"
-#include "pure/foreign.h"
+#include "pure/base/foreign.h"
 #include "tools/run.h"
 
 enum { COPY_NAME_MAX = STORAGE_FILE_MAX + 64, CLOCK_MARGIN_S = 2, INTERNAL_SNAPSHOT_BYTES = 4 << 20 };

@@ -17,7 +17,7 @@
 #include "io/block_digest.h"
 #include "io/log.h"
 #include "io/loop.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 #define TEMPLATES ".templates"
 /* The removal of a volume takes each FILE@NAME with it. No snapshot's name begins with a dot. */

@@ -15,7 +15,7 @@
 #include "core/usage.h"
 #include "files/files.h"
 #include "process/process.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 #include "tools/folder_copy.h"
 #include "tools/image.h"
 

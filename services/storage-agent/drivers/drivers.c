@@ -15,7 +15,7 @@
 #include "drivers/mounted.h"
 #include "drivers/pbs.h"
 #include "files/files.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 #include "tool/ext4.h"
 #include "tools/run.h"
 #include "tools/zeros.h"

@@ -7,9 +7,9 @@
 #include "atoll/storage/v1/import.msg.h"
 #include "io/loop.h"
 #include "io/thread.h"
-#include "pure/codec.h"
-#include "pure/fnv.h"
-#include "pure/pack.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 #include "tools/run_reader.h"
 
 #define PROBE_PERIOD ATL_MINUTE

@@ -13,8 +13,8 @@
 #include "io/crash.h"
 #include "io/lock.h"
 #include "io/wait.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "tools/run.h"
 #include "tools/zeros.h"
 

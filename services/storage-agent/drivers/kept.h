@@ -1,10 +1,10 @@
-/* Renames volumes into the bin and out of it (pure/bin.h), with their snapshots and layers. All functions
- * block. */
+/* Renames volumes into the bin and out of it (pure/guest/bin.h), with their snapshots and layers. All
+ * functions block. */
 #ifndef STORAGE_DRIVERS_KEPT_H
 #define STORAGE_DRIVERS_KEPT_H
 
 #include "drivers/driver.h"
-#include "pure/bin.h"
+#include "pure/guest/bin.h"
 
 bool storage_kept_can_rename(const struct storage_definition *storage, const struct storage_volume *volume);
 

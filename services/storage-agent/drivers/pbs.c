@@ -9,7 +9,7 @@
 #include "atoll/backup/v1/place.msg.h"
 #include "core/secrets.h"
 #include "io/loop.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { DEFAULT_PORT = 8007, CALL_MS = 25000, USAGE_MS = 3000, USAGE_FRESH_S = 5, FAILURE_FRESH_S = 25 };
 enum { HANGS_OF_SILENCE = 2 }; /* a busy server may miss one deadline */

@@ -12,8 +12,8 @@
 #include "io/descriptors.h"
 #include "io/fs.h"
 #include "process/process.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 #include "service/worker_client.h"
 
 enum { IDLE_MAX = 4, POLL_MS = 50 };

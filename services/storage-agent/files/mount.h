@@ -2,7 +2,7 @@
 #ifndef STORAGE_FILES_MOUNT_H
 #define STORAGE_FILES_MOUNT_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /*
  * Mounts the ext4 file system of an open file or device, and opens its top folder. The mount is read-only if

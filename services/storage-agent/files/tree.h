@@ -4,7 +4,7 @@
 
 #include <dirent.h>
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* Converts errno to an error. A full disk or exceeded quota gives ATL_E_LIMIT. */
 enum atl_code files_fail(struct atl_error *err, const char *what, const char *name);

@@ -7,7 +7,7 @@
 #include "bus/handlers.h"
 #include "core/images/url.h"
 #include "images/download.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define CHECK_TIMEOUT (10 * ATL_SECOND)
 

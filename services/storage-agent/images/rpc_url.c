@@ -6,7 +6,7 @@
 #include "bus/handlers.h"
 #include "core/images/registry.h"
 #include "images/download.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 #define QUERY_TIMEOUT (25 * ATL_SECOND) /* within the deadline of the request */
 

@@ -5,8 +5,8 @@
 
 #include "atoll/image/v1/work.msg.h"
 #include "images/download.h"
-#include "pure/array.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/codec/pack.h"
 #include "tools/source.h"
 
 enum { INDEX_MAX_BYTES = 12 << 20, INDEX_LIFE_S = 12 * 3600 };

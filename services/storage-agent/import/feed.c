@@ -10,8 +10,8 @@
 #include "import/import.h"
 #include "io/thread.h"
 #include "io/wait.h"
-#include "pure/fnv.h"
-#include "pure/json_write.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/json_write.h"
 #include "tools/run_reader.h"
 
 enum { SERVER_COPIES_MAX = 3, SERVER_SLOTS = 64 }; /* a host refuses more than about four requests at once */

@@ -8,7 +8,7 @@
 #include "drivers/esxi_client.h"
 #include "import/format/machine.h"
 #include "import/import.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static struct storage_foreign *new_foreign(struct storage_job *job, const char *volid)
 {

@@ -2,7 +2,7 @@
 #ifndef STORAGE_PROCESS_PROCESS_H
 #define STORAGE_PROCESS_PROCESS_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* Name of this node, part of the names of temporary files; set once at the start. */
 void storage_process_set_node(const char *node);

@@ -11,9 +11,9 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/server.h"
 #include "drivers/mounted.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/pack.h"
 #include "remains/remains.h"
 
 /* A storage gets LANES threads for the requests of users, and one for the sweeps. */

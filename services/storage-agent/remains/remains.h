@@ -1,4 +1,5 @@
-/* Finds the volumes and backups of ids on all nodes, and keeps the records of retired ids (pure/retired.h).
+/* Finds the volumes and backups of ids on all nodes, and keeps the records of retired ids
+ * (pure/access/retired.h).
  */
 #ifndef STORAGE_REMAINS_REMAINS_H
 #define STORAGE_REMAINS_REMAINS_H

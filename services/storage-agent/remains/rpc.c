@@ -1,7 +1,7 @@
 /* The service Remains. */
 #include "atoll/storage/v1/remains.msg.h"
 #include "bus/handlers.h"
-#include "pure/former_guest.h"
+#include "pure/guest/former_guest.h"
 #include "remains/remains.h"
 
 /* --- DescribeId --- */

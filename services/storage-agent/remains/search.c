@@ -4,8 +4,8 @@
 
 #include "atoll/storage/v1/remains.msg.h"
 #include "bus/directory.h"
-#include "pure/array.h"
-#include "pure/replica_record.h"
+#include "pure/base/array.h"
+#include "pure/storage/replica_record.h"
 #include "remains/remains.h"
 
 static int by_id(const void *a, const void *b)

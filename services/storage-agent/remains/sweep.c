@@ -4,8 +4,8 @@
 
 #include "bus/directory.h"
 #include "io/scheduler.h"
-#include "pure/files.h"
-#include "pure/replica_record.h"
+#include "pure/config/files.h"
+#include "pure/storage/replica_record.h"
 #include "remains/remains.h"
 #include "tree/txn.h"
 

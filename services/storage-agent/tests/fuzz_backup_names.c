@@ -1,8 +1,8 @@
 /* Names of archives and retention rules: any text is parsed or refused. */
 #include <string.h>
 
-#include "pure/archive_name.h"
-#include "pure/retention.h"
+#include "pure/storage/archive_name.h"
+#include "pure/storage/retention.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -14,7 +14,7 @@ class Options(unittest.TestCase):
     def test_each_accepted_option_has_a_reader(self) -> None:
         proto = (TOP / "proto/atoll/storage/v1/storage.proto").read_text()
         message = re.search(r"^message Config \{.*?^\}", proto, re.S | re.M)[0]
-        accepted = (TOP / "common/pure/storage_types.c").read_text()
+        accepted = (TOP / "common/pure/storage/storage_types.c").read_text()
         sources = [path for service in ("storage-agent", "storage-worker") for path in (TOP / "services" / service).rglob("*.c")
                    if path.parent.name != "tests" and not str(path).endswith(ONLY_VALIDATE)]
         read = set(re.findall(r"(?:settings|config|given|settings\([\w>-]*\))->(\w+?)_?\b",

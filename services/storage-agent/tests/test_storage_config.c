@@ -4,8 +4,8 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "core/config.h"
 #include "core/disks.h"
-#include "pure/files.h"
-#include "pure/storage_types.h"
+#include "pure/config/files.h"
+#include "pure/storage/storage_types.h"
 
 static const char file[] = "dir: local\n"
                            "\tpath /var/lib/vz\n"

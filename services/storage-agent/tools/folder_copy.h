@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct storage_folder_copy {
     const atomic_bool *cancel; /* may be NULL */

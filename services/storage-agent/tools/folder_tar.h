@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct storage_archive;
 

@@ -11,8 +11,8 @@
 #include "files/client.h"
 #include "io/confine.h"
 #include "io/fs.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "tool/tool.h"
 
 enum { OUTPUT_MAX = 4096 };

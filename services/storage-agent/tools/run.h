@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 
 #include "io/process.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 #include "tool/qemu_img.h"
 
 /* For a program that reads a file on standard input and writes its result to standard output. */

@@ -6,7 +6,7 @@
 
 #include "atoll/storage/v1/import.atl.h"
 #include "io/fs.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "tools/run.h"
 
 enum { RESULT_MAX = 12 << 20, TIMEOUT_S = 80 };

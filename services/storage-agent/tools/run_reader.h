@@ -3,8 +3,8 @@
 #define STORAGE_TOOLS_RUN_READER_H
 
 #include "atoll/storage/v1/import.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 struct storage_reader_run {
     const Atoll__Storage__V1__ReaderJob *job;

@@ -12,7 +12,7 @@
 #include "drivers/mounted.h"
 #include "io/log.h"
 #include "io/random.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { RUNNING_MAX = 128, ENDED_MAX = 128 };
 #define POLL_TIMEOUT    (2 * ATL_MINUTE)  /* cancel a job that is not polled for this long */

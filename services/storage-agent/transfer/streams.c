@@ -6,7 +6,7 @@
 
 #include "core/history.h"
 #include "drivers/device.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "transfer/pump.h"
 #include "transfer/wire.h"
 

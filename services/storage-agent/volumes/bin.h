@@ -1,4 +1,4 @@
-/* The part of storage-agent in the bin (pure/bin.h). */
+/* The part of storage-agent in the bin (pure/guest/bin.h). */
 #ifndef STORAGE_VOLUMES_BIN_H
 #define STORAGE_VOLUMES_BIN_H
 

@@ -6,7 +6,7 @@
 #include "drivers/bin.h"
 #include "drivers/dir.h"
 #include "io/log.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
 #include "volumes/bin.h"
 
 #define FAILURE_WAIT ATL_MINUTE

@@ -5,8 +5,8 @@
 #include "content/alias.h"
 #include "drivers/bin.h"
 #include "drivers/kept.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 #include "transfer/copy_job.h"
 #include "volumes/bin.h"
 

@@ -11,7 +11,7 @@
 #include "drivers/replica.h"
 #include "io/block_digest.h"
 #include "io/fs.h"
-#include "pure/storage_types.h"
+#include "pure/storage/storage_types.h"
 #include "transfer/copy_job.h"
 #include "volumes/scratch.h"
 

@@ -5,7 +5,7 @@
 #ifndef STORAGE_SNAPSHOT_VIEW_H
 #define STORAGE_SNAPSHOT_VIEW_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /*
  * *ret_fd is a small qcow2 overlay. With the image file as its raw backing file, it holds the bytes of an

@@ -3,7 +3,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
 #include "core/lock.h"
-#include "pure/worker_error.h"
+#include "pure/storage/worker_error.h"
 #include "worker/lock.h"
 #include "worker/worker.h"
 

@@ -5,7 +5,7 @@
 
 #include "io/loop.h"
 #include "io/thread.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 #include "worker/worker.h"
 
 #define FRESH_AGE   ATL_SECOND

@@ -17,7 +17,7 @@
 #include "io/lock.h"
 #include "io/log.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "worker/lock.h"
 #include "worker/worker.h"
 

@@ -10,7 +10,7 @@
 #include "ha/paths.h"
 #include "io/lock.h"
 #include "io/wait.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 #include "tree/txn.h"
 #include "worker/worker.h"
 

@@ -10,7 +10,7 @@
 #include "files/files.h"
 #include "io/fs.h"
 #include "process/process.h"
-#include "pure/worker_verb.h"
+#include "pure/storage/worker_verb.h"
 #include "service/worker_client.h"
 
 /* --- client.c --- */

@@ -8,9 +8,9 @@
 #include "core/keyring.h"
 #include "drivers/ceph.h"
 #include "io/fs.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/lines.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/lines.h"
 
 #define CLUSTER_LOG "/var/log/ceph/ceph.log"
 enum { LOG_MAX_BYTES = 4 << 20 };

@@ -8,7 +8,7 @@
 
 #include "ceph/node.h"
 #include "io/fs.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 char *worker_ceph_daemon_folder(const struct worker_ceph_job *node, const char *kind, const char *name)
 {

@@ -5,7 +5,7 @@
 
 #include "ceph/node.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define FOLDER  "/etc/ceph"
 #define CONF    FOLDER "/ceph.conf"

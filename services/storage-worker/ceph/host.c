@@ -8,7 +8,7 @@
 
 #include "ceph/node.h"
 #include "core/request.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/apt.h"
 
 #define INSTALL_TIMEOUT ATL_HOUR

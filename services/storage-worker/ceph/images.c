@@ -4,7 +4,7 @@
 
 #include "ceph/node.h"
 #include "drivers/ceph.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /*
  * The search stops after this many objects. A pool with images has few other objects, so a pool of another

@@ -6,7 +6,7 @@
 
 #include "core/ceph.h"
 #include "disks/disks.h"
-#include "pure/ceph.h"
+#include "pure/storage/ceph.h"
 
 #define WORKER_CEPH_DATA         "/var/lib/ceph"
 #define WORKER_CEPH_STEP_TIMEOUT (5 * ATL_MINUTE)

@@ -7,7 +7,7 @@
 
 #include "ceph/node.h"
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tool/disk.h"
 #include "tool/unit.h"
 

@@ -6,8 +6,8 @@
 #include "ceph/node.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
 
 static enum atl_code register_osd(struct worker_ceph_job *node, const char *uuid, struct atl_error *err)
 {

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/disks/reports.h"
-#include "pure/lines.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
+#include "pure/formats/lines.h"
 
 static void read_tags(char *tags, Atoll__Ceph__V1__Volume *volume)
 {

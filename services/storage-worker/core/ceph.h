@@ -5,7 +5,7 @@
 
 #include "atoll/ceph/v1/job.msg.h"
 #include "atoll/ceph/v1/osd.msg.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 #define WORKER_CEPH_VOLUME_COLUMNS "lv_name,vg_name,lv_path,lv_size,lv_uuid,lv_time,devices,lv_tags"
 

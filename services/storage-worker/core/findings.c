@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/worker.msg.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 enum { FINDINGS_MAX = 1000 };
 

@@ -3,7 +3,7 @@
 #define WORKER_CORE_FINDINGS_H
 
 #include "atoll/storage/v1/worker.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum worker_listing {
     WORKER_NAMES,   /* one name on each line */

@@ -3,7 +3,7 @@
 #define WORKER_CORE_ISCSI_H
 
 #include "atoll/storage/v1/worker.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { WORKER_LUNS_MAX = 4096 };
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 static bool is_key(const char *text)
 {

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/disks/reports.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 /*
  * A power cut can leak blocks of a thin pool. The thin_check of Debian 13 refuses such a pool unless it may

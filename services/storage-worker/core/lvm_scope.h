@@ -2,7 +2,7 @@
 #ifndef WORKER_CORE_LVM_SCOPE_H
 #define WORKER_CORE_LVM_SCOPE_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* A report of pvs or vgs has these columns, divided by |. */
 #define WORKER_MEMBER_COLUMNS "pv_name,vg_name,vg_uuid,pv_count,vg_missing_pv_count"

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "atoll/storage/v1/worker.msg.h"
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/storage_types.h"
 
 enum { NAME, ATTRIBUTES, SIZE, POOL, DATA, METADATA, TIME, TAGS, COLUMNS };
 /* The positions in lv_attr; see lvs(8). */

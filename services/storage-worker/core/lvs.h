@@ -3,8 +3,8 @@
 #define WORKER_CORE_LVS_H
 
 #include "atoll/storage/v1/worker.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* The report has these columns, divided by |, with sizes in bytes and times in seconds. */
 #define WORKER_LVS_COLUMNS "lv_name,lv_attr,lv_size,pool_lv,data_percent,metadata_percent,lv_time,lv_tags"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/mount_table.h"
+#include "pure/formats/mount_table.h"
 
 const char *worker_mounts_find(const char *table, const char *path, struct atl_arena *arena)
 {

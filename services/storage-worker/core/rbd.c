@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/worker.msg.h"
-#include "pure/json_read.h"
+#include "pure/formats/json_read.h"
 
 enum { WARNING_PERCENT = 80 };
 

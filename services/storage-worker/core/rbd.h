@@ -3,7 +3,7 @@
 #define WORKER_CORE_RBD_H
 
 #include "atoll/storage/v1/worker.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct worker_rbd_usage {
     uint64_t stored_bytes;

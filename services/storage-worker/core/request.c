@@ -6,9 +6,9 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
 #include "atoll/storage/v1/worker.msg.h"
-#include "pure/ceph.h"
-#include "pure/codec.h"
-#include "pure/worker_error.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/ceph.h"
+#include "pure/storage/worker_error.h"
 
 enum { NAME_BYTES_MAX = 200 };
 enum { VOLUME = 1, SNAPSHOT = 2, TO = 4, SIZE = 8, CHANGES = 16, PIPE = 32 };

@@ -3,9 +3,9 @@
 #define WORKER_CORE_REQUEST_H
 
 #include "atoll/storage/v1/worker.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
-#include "pure/worker_verb.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
+#include "pure/storage/worker_verb.h"
 
 /* True for 1 to 200 letters, digits and _.:+- that do not begin with a dot or a dash. */
 bool worker_name_ok(const char *name);

@@ -8,7 +8,7 @@
 #ifndef WORKER_CORE_SUBVOLUME_H
 #define WORKER_CORE_SUBVOLUME_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct worker_subvolume {
     const char *name;

@@ -3,7 +3,7 @@
 #define WORKER_CORE_ZFS_H
 
 #include "atoll/storage/v1/worker.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* The report has these columns, divided by tabs, with sizes in bytes and times in seconds. */
 #define WORKER_ZFS_COLUMNS                                                                                   \

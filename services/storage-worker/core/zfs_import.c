@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 #define BY_HAND "import the right one once with zpool import"
 

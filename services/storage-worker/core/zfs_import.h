@@ -2,8 +2,8 @@
 #ifndef WORKER_CORE_ZFS_IMPORT_H
 #define WORKER_CORE_ZFS_IMPORT_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* A device on top of others has the highest value among them. */
 enum worker_origin {

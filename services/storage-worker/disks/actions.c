@@ -3,7 +3,7 @@
 
 #include "core/request.h"
 #include "disks/disks.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { NAME = 1, DEVICE = 2, DEVICES = 4, CHANGES = 8 };
 

@@ -5,8 +5,8 @@
 #include "core/disks/layout.h"
 #include "core/disks/reports.h"
 #include "disks/disks.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "tool/module.h"
 
 #define REPORT_TIMEOUT (20 * ATL_SECOND)

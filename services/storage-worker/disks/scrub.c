@@ -6,8 +6,8 @@
 #include "disks/disks.h"
 #include "io/loop.h"
 #include "io/zone.h"
-#include "pure/calendar.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
+#include "pure/formats/calendar.h"
 
 #define SCHEDULE "org.atoll:scrub-schedule"
 #define SINCE    "org.atoll:scrub-since"

@@ -9,9 +9,9 @@
 #include "disks/disks.h"
 #include "drivers/reach.h"
 #include "io/process.h"
-#include "pure/buf.h"
-#include "pure/smart.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/storage/smart.h"
 
 #define LSBLK_TIMEOUT  (30 * ATL_SECOND)
 #define SMART_TIMEOUT  (10 * ATL_SECOND)

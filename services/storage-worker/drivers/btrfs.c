@@ -21,9 +21,9 @@
 #include "io/fs.h"
 #include "io/quota.h"
 #include "io/wait.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 #define IMAGE          "disk.raw"
 #define CHANGE_TIMEOUT (10 * ATL_MINUTE) /* a snapshot first writes the cached data */

@@ -9,7 +9,7 @@
 #include "drivers/btrfs.h"
 #include "io/fs.h"
 #include "io/loop.h"
-#include "pure/storage_types.h"
+#include "pure/storage/storage_types.h"
 
 #define TEMPLATES ".templates"
 

@@ -13,9 +13,9 @@
 #include "io/process.h"
 #include "io/thread.h"
 #include "io/wait.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
 
 #define REPORT_PERIOD ATL_SECOND
 

@@ -10,7 +10,7 @@
 #include "core/keyring.h"
 #include "io/fs.h"
 #include "io/loop.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define OWN_CONF "/etc/ceph/ceph.conf"
 /* Only a new connection notices a revoked key or a changed ceph.conf. */

@@ -7,9 +7,9 @@
 
 #include "atoll/storage/v1/worker.msg.h"
 #include "core/findings.h"
-#include "pure/arena.h"
-#include "pure/error.h"
-#include "pure/worker_verb.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
+#include "pure/storage/worker_verb.h"
 #include "tool/tool.h"
 
 struct worker_call {

@@ -14,8 +14,8 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 #include "tool/qemu.h"
 #include "tool/qmp.h"
 

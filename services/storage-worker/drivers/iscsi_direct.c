@@ -11,8 +11,8 @@
 #include "drivers/mount.h"
 #include "io/fs.h"
 #include "io/lazy.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 #define LIBISCSI        "libiscsi.so.7"
 #define ISCSI(function) ATL_LAZY(LIBISCSI, iscsi_##function)

@@ -12,8 +12,8 @@
 #include "drivers/iscsi.h"
 #include "drivers/mount.h"
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 #define MULTIPATH "/sbin/multipath"
 enum { DISCOVERY_PERIOD_S = 60, SECTOR_BYTES = 512, PORTALS_MAX = 16 };

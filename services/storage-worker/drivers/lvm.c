@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err)
 {

@@ -10,8 +10,8 @@
 #include "drivers/reach.h"
 #include "io/fs.h"
 #include "io/wait.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 
 enum { LVM_FILE_MAX_BYTES = 1 << 20 };
 

@@ -10,8 +10,8 @@
 #include "drivers/lvm.h"
 #include "io/fs.h"
 #include "io/wait.h"
-#include "pure/text.h"
-#include "pure/wipe_rate.h"
+#include "pure/base/text.h"
+#include "pure/storage/wipe_rate.h"
 
 static enum atl_code lvm_status(struct worker_call *call, struct atl_error *err)
 {

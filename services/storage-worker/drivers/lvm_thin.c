@@ -3,8 +3,8 @@
 
 #include "drivers/lvm.h"
 #include "io/loop.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 /* The first container of a template unpacks it into this "snapshot", which goes with the volume. */
 #define STAGING "__template__"

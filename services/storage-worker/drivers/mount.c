@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { CONNECT_WITHIN_S = 3, SOURCE_MAX_BYTES = 4096 };
 

@@ -9,7 +9,7 @@
 
 #include "drivers/ceph.h"
 #include "drivers/mount.h"
-#include "pure/foreign.h"
+#include "pure/base/foreign.h"
 
 #define SCAN_TIMEOUT (15 * ATL_SECOND)
 #define CEPH_FUSE    "/usr/bin/ceph-fuse"

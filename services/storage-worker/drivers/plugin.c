@@ -5,7 +5,7 @@
 #include "atoll/storage/v1/worker.atl.h"
 #include "drivers/driver.h"
 #include "io/process.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 #define SYSTEM_PLUGINS "/usr/lib/atoll/storage-plugins"
 

@@ -8,7 +8,7 @@
 
 #include "core/rbd.h"
 #include "drivers/ceph.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define ATTRIBUTE_PREFIX "atoll.node."
 enum { CLIENTS_MAX = 64, NODES_MAX = 256, ID_BYTES_MAX = 128 };

@@ -6,7 +6,7 @@
 #include "core/rbd.h"
 #include "drivers/ceph.h"
 #include "drivers/export.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { WINDOW = 256, HEADER_KEYS_MAX = 256, SNAPSHOTS_MAX = 4096 };
 

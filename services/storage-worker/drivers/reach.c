@@ -4,8 +4,8 @@
 #include <glob.h>
 #include <stdlib.h>
 
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 enum { LAYERS_MAX = 16 };
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "io/wait.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 #define BASE           "__base__"
 #define CHANGE_TIMEOUT (10 * ATL_MINUTE)

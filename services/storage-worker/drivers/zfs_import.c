@@ -15,8 +15,8 @@
 #include "drivers/reach.h"
 #include "drivers/zfs.h"
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { STACK_MAX = 8 };
 

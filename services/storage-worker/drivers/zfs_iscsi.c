@@ -7,8 +7,8 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/wait.h"
-#include "pure/buf.h"
-#include "pure/fnv.h"
+#include "pure/base/buf.h"
+#include "pure/base/fnv.h"
 
 #define TARGET_TIMEOUT (5 * ATL_MINUTE)
 

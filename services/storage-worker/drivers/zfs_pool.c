@@ -11,8 +11,8 @@
 #include "drivers/zfs.h"
 #include "io/fs.h"
 #include "io/wait.h"
-#include "pure/foreign.h"
-#include "pure/lines.h"
+#include "pure/base/foreign.h"
+#include "pure/formats/lines.h"
 
 enum { NAME_BYTES = 256 };
 #define BLKZNAME     _IOR(0x12, 125, char[NAME_BYTES])

@@ -5,7 +5,7 @@
 #include "core/disks/inventory.h"
 #include "core/disks/layout.h"
 #include "core/disks/reports.h"
-#include "pure/smart.h"
+#include "pure/storage/smart.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
 #include "core/disks/inventory.h"
 #include "core/disks/layout.h"
 #include "core/disks/reports.h"
-#include "pure/buf.h"
-#include "pure/smart.h"
+#include "pure/base/buf.h"
+#include "pure/storage/smart.h"
 
 static const char lsblk[] =
     "{\"blockdevices\":[{\"name\":\"/dev/sda\",\"kname\":\"/dev/sda\",\"type\":\"disk\","

@@ -1,4 +1,4 @@
-// The storage types and their abilities, from the rows of common/pure/storage_types.c.
+// The storage types and their abilities, from the rows of common/pure/storage/storage_types.c.
 import rows from '../gen/storage-types.json';
 
 export interface StorageType {

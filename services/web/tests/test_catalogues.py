@@ -86,7 +86,7 @@ class Catalogues(unittest.TestCase):
 
         checks = find(r'\.code = "([^"]+)"', "services/node-agent/core/check_table.h")
         advices = find(rf'\{{\s*"([A-Z_]+)[^"]*"(?:\s*{LITERAL})*,\s*"', "services/ceph-agent/core/health.c")
-        [table] = find(r"formats\[\] = \{.*?\n\};", "common/pure/format.c")
+        [table] = find(r"formats\[\] = \{.*?\n\};", "common/pure/formats/format.c")
         formats = [join(text) for text in re.findall(rf",({TEXT})\}},", table)]
         self.assertTrue(checks and advices and formats)
         self.assertEqual({code + end for code in checks for end in ("", "-remedy")} - set(self.english["warnings"]), set())

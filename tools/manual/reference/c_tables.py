@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from ..errors import ManualError
 
-ROLES_FILE = "common/pure/roles.c"
-FORMATS_FILE = "common/pure/format.c"
+ROLES_FILE = "common/pure/access/roles.c"
+FORMATS_FILE = "common/pure/formats/format.c"
 STRING = r'"(?:[^"\\]|\\.)*"'
 OPERATORS: dict[type, Callable[[int, int], int]] = {ast.BitOr: operator.or_, ast.BitAnd: operator.and_,
                                                     ast.LShift: operator.lshift, ast.Sub: operator.sub}

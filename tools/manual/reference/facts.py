@@ -71,7 +71,7 @@ class Facts:
         return sorted(fields, key=key_of)
 
     def describe_format(self, name: str) -> str:
-        """The suffixes are those of common/pure/format.h."""
+        """The suffixes are those of common/pure/formats/format.h."""
         if name in self.formats:
             return self.formats[name]
         if name.endswith("-list"):

@@ -1,4 +1,4 @@
-"""The tables of files and of kinds of changes, from common/pure/file_kinds.c."""
+"""The tables of files and of kinds of changes, from common/pure/config/file_kinds.c."""
 import importlib
 import re
 import sys
@@ -9,7 +9,7 @@ from .pages import TOP, Lines, replace_table
 sys.path.append(str(TOP / "tools" / "contract"))
 tables = importlib.import_module("tables")
 
-SOURCE = "common/pure/file_kinds.c"
+SOURCE = "common/pure/config/file_kinds.c"
 
 Row = dict[str, Any]
 

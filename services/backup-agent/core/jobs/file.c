@@ -6,8 +6,8 @@
 #include "atoll/backup/v1/jobs.msg.h"
 #include "core/jobs/selection.h"
 #include "core/jobs/settings.h"
-#include "pure/calendar.h"
-#include "pure/job_state.h"
+#include "pure/base/job_state.h"
+#include "pure/formats/calendar.h"
 
 static const struct atl_message *const entry_table = &atl_msg_backup_v1_JobEntry;
 

@@ -3,7 +3,7 @@
 #define BACKUP_CORE_JOBS_FILE_H
 
 #include "atoll/backup/v1/jobs.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 #define BACKUP_JOBS_FILE  "jobs.cfg"
 #define BACKUP_JOB_VZDUMP "vzdump"

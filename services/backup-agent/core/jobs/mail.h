@@ -3,7 +3,7 @@
 #define BACKUP_CORE_JOBS_MAIL_H
 
 #include "atoll/backup/v1/vzdump.pb-c.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /*
  * Sets `recipient` and `mail_success` from the settings, and adds a warning for a user without an address.

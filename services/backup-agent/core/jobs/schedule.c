@@ -5,8 +5,8 @@
 
 #include "atoll/backup/v1/job_state.msg.h"
 #include "core/jobs/file.h"
-#include "pure/array.h"
-#include "pure/upid.h"
+#include "pure/base/array.h"
+#include "pure/base/upid.h"
 
 enum { DAY = 86400 };
 

@@ -10,7 +10,7 @@
 
 #include "atoll/backup/v1/job_state.pb-c.h"
 #include "core/jobs/selection.h"
-#include "pure/calendar.h"
+#include "pure/formats/calendar.h"
 
 enum { BACKUP_GRACE_SECONDS = 600 }; /* a run that has not started after this time is missed */
 

@@ -8,13 +8,13 @@
 #include "atoll/backup/v1/jobs.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
-#include "pure/array.h"
-#include "pure/claim.h"
-#include "pure/codec.h"
-#include "pure/number.h"
-#include "pure/temporary.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/temporary.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/claim.h"
+#include "pure/storage/volid.h"
 
 static void append(struct backup_guests *guests, struct backup_guest guest, struct atl_arena *arena)
 {

@@ -3,7 +3,7 @@
 #define BACKUP_CORE_JOBS_SELECTION_H
 
 #include "atoll/backup/v1/jobs.pb-c.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 struct backup_guest {
     uint32_t vmid;

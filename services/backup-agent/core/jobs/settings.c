@@ -6,10 +6,10 @@
 #include "atoll/backup/v1/guest.msg.h"
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "core/jobs/selection.h"
-#include "pure/lines.h"
-#include "pure/pack.h"
-#include "pure/retention.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/retention.h"
 
 enum { THREADS_MAX = 256, WAIT_MINUTES_MAX = 1000000, PATTERNS_MAX = 256 };
 

@@ -4,8 +4,8 @@
 
 #include "atoll/backup/v1/guest.pb-c.h"
 #include "atoll/backup/v1/vzdump.pb-c.h"
-#include "pure/codec.h"
-#include "pure/warnings.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/warnings.h"
 
 /* Returns a message of the table `to`, which has no required field, with the parameters that it accepts. */
 void *backup_message_convert(const struct atl_message *from, const void *message,

@@ -7,7 +7,7 @@
 #ifndef BACKUP_CORE_JOBS_TURNS_H
 #define BACKUP_CORE_JOBS_TURNS_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum {
     BACKUP_RUNS_MAX = 64,      /* tasks of one type that run at once */

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "atoll/replication/v1/replication.msg.h"
-#include "pure/array.h"
-#include "pure/backoff.h"
+#include "pure/base/array.h"
+#include "pure/base/backoff.h"
 
 enum { RETRY_FIRST_S = 60, RETRY_MAX_S = 1800, CLOCK_STEP_S = 60, DIGITS_MAX = 9 };
 

@@ -3,8 +3,8 @@
 #define BACKUP_CORE_REPLICATION_JOBS_H
 
 #include "atoll/replication/v1/replication.pb-c.h"
-#include "pure/calendar.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
+#include "pure/formats/calendar.h"
 
 #define BACKUP_REPLICATION_CFG      "replication.cfg"
 #define BACKUP_REPLICATION_SCHEDULE "*/15"

@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "backup/format/snapshot.h"
-#include "pure/array.h"
-#include "pure/backoff.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/array.h"
+#include "pure/base/backoff.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 #define FIRST_PAUSE (250 * ATL_MS)
 

@@ -4,7 +4,7 @@
 #define BACKUP_CORE_S3_ANSWER_H
 
 #include "import/format/xml.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* The id of a version in a bucket that keeps none, and an entity tag that is unknown. */
 #define BACKUP_S3_NONE "-"

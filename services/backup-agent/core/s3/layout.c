@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "backup/format/manifest.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct backup_s3_key backup_s3_chunk_key(const struct atl_pbs_digest *digest)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/s3/layout.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 void backup_s3_ledger_done(struct backup_s3_ledger *ledger)
 {

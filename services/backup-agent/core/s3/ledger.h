@@ -7,8 +7,8 @@
 #define BACKUP_CORE_S3_LEDGER_H
 
 #include "core/s3/answer.h"
-#include "pure/buf.h"
-#include "pure/map.h"
+#include "pure/base/buf.h"
+#include "pure/base/map.h"
 
 /* The numbers stand in the file. */
 enum backup_s3_trust {

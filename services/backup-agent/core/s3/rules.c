@@ -7,8 +7,8 @@
 #include "core/s3/sign.h"
 #include "core/store/settings.h"
 #include "core/store/sync_request.h"
-#include "pure/ip.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/ip.h"
 
 /* A provider refuses a date that has passed when the request arrives. */
 enum { LOCK_DAY_S = 86400, GENERATION_DAYS_DEFAULT = 10, LOCK_MARGIN_S = 10 };

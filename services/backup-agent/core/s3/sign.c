@@ -7,10 +7,10 @@
 
 #include "backup/format/key.h"
 #include "backup/format/snapshot.h"
-#include "pure/base64.h"
-#include "pure/ip.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/url.h"
 
 #define ALGORITHM   "AWS4-HMAC-SHA256"
 #define BUCKET_MARK "{{bucket}}."

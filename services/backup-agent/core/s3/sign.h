@@ -3,7 +3,7 @@
 #define BACKUP_CORE_S3_SIGN_H
 
 #include "atoll/datastore/v1/server.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { BACKUP_S3_PAIRS_MAX = 6 };
 

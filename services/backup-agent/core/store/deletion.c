@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "backup/format/snapshot.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum atl_code backup_deletion_check(const Atoll__Datastore__V1__DeleteSnapshotsRequest *request,
                                     struct atl_error *err)

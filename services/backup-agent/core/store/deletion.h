@@ -3,8 +3,8 @@
 #define BACKUP_CORE_STORE_DELETION_H
 
 #include "atoll/datastore/v1/datastore.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* Errors: INVALID the request names neither a snapshot nor a group, or both. */
 ATL_MUST_CHECK enum atl_code backup_deletion_check(

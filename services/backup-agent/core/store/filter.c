@@ -5,7 +5,7 @@
 #include <pcre2.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { MATCH_STEPS_MAX = 100000 };
 

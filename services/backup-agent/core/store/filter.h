@@ -2,7 +2,7 @@
 #ifndef BACKUP_CORE_STORE_FILTER_H
 #define BACKUP_CORE_STORE_FILTER_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /*
  * A group ("vm/100") passes if it matches no exclude rule, and an include rule if there is one. `filter` may

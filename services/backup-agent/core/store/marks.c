@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
 
 static const char *text_of(struct json_object *object, const char *name)
 {

@@ -6,10 +6,10 @@
 #include <strings.h>
 
 #include "backup/format/snapshot.h"
-#include "pure/codec.h"
-#include "pure/json_strict.h"
-#include "pure/number.h"
-#include "pure/url.h"
+#include "pure/base/number.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/json_strict.h"
+#include "pure/formats/url.h"
 
 enum { JSON_DEPTH_MAX = 4 };
 

@@ -4,7 +4,7 @@
 
 #include "backup/format/key.h"
 #include "http/core/head.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { BACKUP_PARAMS_BYTES_MAX = 2 << 20 };
 

@@ -3,8 +3,8 @@
 #define BACKUP_CORE_STORE_RIGHTS_H
 
 #include "atoll/datastore/v1/server.pb-c.h"
-#include "pure/acl.h"
-#include "pure/assertion.h"
+#include "pure/access/acl.h"
+#include "pure/access/assertion.h"
 
 enum backup_right {
     BACKUP_RIGHT_LIST = 1,  /* Datastore.Audit: list all groups */

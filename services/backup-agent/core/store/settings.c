@@ -9,11 +9,11 @@
 #include "core/s3/rules.h"
 #include "core/store/filter.h"
 #include "core/store/rights.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/collection.h"
-#include "pure/retention.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/config/collection.h"
+#include "pure/storage/retention.h"
 
 enum { STORES_MAX = 64 };
 

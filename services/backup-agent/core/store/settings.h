@@ -3,8 +3,8 @@
 #define BACKUP_CORE_STORE_SETTINGS_H
 
 #include "atoll/datastore/v1/server.pb-c.h"
-#include "pure/calendar.h"
-#include "pure/contract.h"
+#include "pure/codec/contract.h"
+#include "pure/formats/calendar.h"
 
 struct atl_arena;
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/store/filter.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static int compare_groups(const struct backup_sync_entry *left, const struct backup_sync_entry *right)
 {

@@ -6,7 +6,7 @@
 
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "core/store/settings.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 bool backup_rate_from_text(const char *text, struct atl_arena *arena, uint32_t *ret_kib_s)
 {

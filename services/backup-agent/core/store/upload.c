@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "backup/format/blob.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { ENTRIES_MAX = 2 * ATL_PBS_INDEX_COUNT_MAX };
 

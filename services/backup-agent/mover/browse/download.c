@@ -11,7 +11,7 @@
 
 #include "browse.h"
 #include "io/fs.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { PIECE_BYTES = 65536, LINKS_MAX_BYTES = 256 << 20 };
 

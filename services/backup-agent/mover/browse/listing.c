@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "atoll/backup/v1/file_restore.msg.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/base/text.h"
+#include "pure/formats/utf8.h"
 
 enum { REPLY_MAX_BYTES = 12 << 20, ROW_BYTES = 40 };
 

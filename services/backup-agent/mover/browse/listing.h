@@ -4,8 +4,8 @@
 
 #include "atoll/backup/v1/file_restore.pb-c.h"
 #include "backup/format/pxar.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 /* Turns the parameter `filepath` into the form of atl_pxar_entry.path. Errors: INVALID. */
 ATL_MUST_CHECK enum atl_code backup_browse_path_decode(const char *filepath, struct atl_arena *arena,

@@ -23,7 +23,7 @@
 #include "browse.h"
 #include "io/fs.h"
 #include "io/loop.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "stream/console.h"
 
 #define CONNECT_TIME (30 * ATL_SECOND)

@@ -5,7 +5,7 @@
 
 #include "backup/tar_reader.h"
 #include "browse.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { INDEX_MAX_BYTES = 1 << 30 };
 

@@ -16,7 +16,7 @@
 #include "atoll/backup/v1/files.msg.h"
 #include "files.h"
 #include "io/fs.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { JOB_BYTES_MAX = 4 << 20, NOBODY = 65534, FIRST_FD = 3 };
 

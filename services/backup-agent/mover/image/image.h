@@ -4,7 +4,7 @@
 
 #include "atoll/backup/v1/image.pb-c.h"
 #include "io/process.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 #define BACKUP_IMAGE_CONFIG   "qemu-server.conf"
 #define BACKUP_IMAGE_FIREWALL "qemu-server.fw"

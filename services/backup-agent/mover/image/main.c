@@ -18,8 +18,8 @@
 #include "image.h"
 #include "io/fs.h"
 #include "io/thread.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 
 enum { JOB_MAX = 4 << 20, NEW_ARCHIVE_FD = 3 };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/replication/jobs.h"
-#include "pure/replica_record.h"
+#include "pure/storage/replica_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

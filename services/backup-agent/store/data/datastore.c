@@ -10,8 +10,8 @@
 #include "atoll/datastore/v1/datastore.atl.h"
 #include "core/store/rights.h"
 #include "io/random.h"
-#include "pure/array.h"
-#include "pure/codec.h"
+#include "pure/base/array.h"
+#include "pure/codec/codec.h"
 
 static const char *const types[] = {"ct", "host", "vm"};
 

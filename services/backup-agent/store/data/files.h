@@ -3,7 +3,7 @@
 #define BACKUP_STORE_FILES_H
 
 #include "io/fs.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum { BACKUP_FOLDER_MODE = 0750, BACKUP_FILE_MODE = 0640 };
 

@@ -11,7 +11,7 @@
 
 #include "backup/format/digest_map.h"
 #include "core/store/marks.h"
-#include "pure/upid.h"
+#include "pure/base/upid.h"
 
 enum { STAGED_MAX = 4096, GROUP_ATTEMPTS = 3 };
 enum { CHUNK_PINNED = 1, CHUNK_TAKEN = 2, CHUNK_USED = 4, CHUNK_FOUND = 8 };

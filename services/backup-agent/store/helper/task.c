@@ -4,7 +4,7 @@
 
 #include "atoll/backup/v1/place.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 #include "store/helper/helper.h"
 #include "store/s3/s3.h"
 #include "store/state.h"

@@ -6,8 +6,8 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/s3/rules.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "store/helper/helper.h"
 
 #define ACCOUNT_COMMENT "Account of the storages that use a backup store."

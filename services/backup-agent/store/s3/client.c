@@ -14,9 +14,9 @@
 #include "io/loop.h"
 #include "io/random.h"
 #include "io/wait.h"
-#include "pure/base64.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/url.h"
 
 enum { WIDTH_DEFAULT = 8, WIDTH_MAX = 64, PATIENT_TRIES = 10, IMPATIENT_TRIES = 2 };
 enum { PAGES_MAX = 1 << 18, VERSIONS_MAX = 1 << 25, FAILURE_BYTES_MAX = 1 << 16 };

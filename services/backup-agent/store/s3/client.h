@@ -13,7 +13,7 @@
 #include "atoll/datastore/v1/server.pb-c.h"
 #include "backup/format/lanes.h"
 #include "core/s3/ledger.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* All pointers are borrowed. */
 struct backup_s3_options {

@@ -4,7 +4,7 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "core/store/deletion.h"
 #include "io/loop.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "store/s3/s3.h"
 
 static enum atl_code find_named(const struct backup_store *store,

@@ -5,7 +5,7 @@
 
 #include "backup/format/blob.h"
 #include "core/store/marks.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "store/s3/bucket.h"
 
 /* A reader's file in the folder of an intact snapshot. It names the version of the manifest. */

@@ -3,8 +3,8 @@
 
 #include "atoll/datastore/v1/s3.msg.h"
 #include "io/loop.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
 #include "store/s3/bucket.h"
 #include "task/task.h"
 

@@ -3,7 +3,7 @@
 
 #include "backup/format/digest_map.h"
 #include "io/loop.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "store/s3/bucket.h"
 
 /* The collection checks the owner before each batch. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/store/rights.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "store/s3/bucket.h"
 
 struct sync_step {

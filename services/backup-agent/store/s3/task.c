@@ -6,7 +6,7 @@
 
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "core/store/settings.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "store/s3/bucket.h"
 #include "store/state.h"
 #include "task/wait.h"

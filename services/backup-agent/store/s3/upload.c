@@ -6,8 +6,8 @@
 #include "core/s3/sign.h"
 #include "io/loop.h"
 #include "io/thread.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 #include "store/s3/bucket.h"
 
 /* One thread at a time reads and hashes a group. With more cores, the threads are faster each by itself. */

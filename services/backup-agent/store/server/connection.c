@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "io/log.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "store/server/exchange.h"
 #include "store/state.h"
 

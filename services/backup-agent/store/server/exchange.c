@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "io/fs.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* A client that reuses unchanged data, or that serves a guest in a live restore, is silent for long. */
 #define SILENCE_TIMEOUT (24 * ATL_HOUR)

@@ -2,8 +2,8 @@
 #include <json-c/json.h>
 #include <string.h>
 
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
 #include "service/service.h"
 #include "store/server/server.h"
 

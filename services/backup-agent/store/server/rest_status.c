@@ -4,9 +4,9 @@
 
 #include "atoll/node/v1/node.msg.h"
 #include "backup/format/members.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 #include "store/server/server.h"
 #include "task/task.h"
 

@@ -5,7 +5,7 @@
 #include "bus/bus.h"
 #include "core/store/request.h"
 #include "core/store/rights.h"
-#include "pure/upid.h"
+#include "pure/base/upid.h"
 #include "store/data/writer.h"
 
 struct backup_connection {

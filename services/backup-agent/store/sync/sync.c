@@ -6,7 +6,7 @@
 #include "core/store/marks.h"
 #include "core/store/rights.h"
 #include "core/store/sync_plan.h"
-#include "pure/upid.h"
+#include "pure/base/upid.h"
 
 struct run {
     const struct backup_work *work;

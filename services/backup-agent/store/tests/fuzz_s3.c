@@ -4,7 +4,7 @@
 #include "core/s3/layout.h"
 #include "core/s3/ledger.h"
 #include "import/xml_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,8 +7,8 @@
 
 #include "backup/format/digest_map.h"
 #include "io/loop.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 #include "store/work/work.h"
 #include "task/task.h"
 

@@ -2,7 +2,7 @@
 #include "core/store/marks.h"
 #include "io/loop.h"
 #include "io/zone.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "store/work/work.h"
 
 enum { CLOCK_SKEW_S = 3600 };

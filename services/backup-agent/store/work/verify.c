@@ -8,7 +8,7 @@
 #include "backup/format/digest_map.h"
 #include "core/store/marks.h"
 #include "io/loop.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "store/work/work.h"
 #include "task/task.h"
 

@@ -3,7 +3,7 @@
 #define BACKUP_STORE_WORK_H
 
 #include "atoll/datastore/v1/server.pb-c.h"
-#include "pure/retention.h"
+#include "pure/storage/retention.h"
 #include "store/data/writer.h"
 
 struct atl_task;

@@ -6,7 +6,7 @@
 #include <vterm.h>
 
 #include "font.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { SCREEN_CLIENT_FD = 3, SCREEN_TERMINAL_FD = 4 };
 

@@ -7,10 +7,10 @@
 #include "atoll/ha/v1/ha.atl.h"
 #include "atoll/replication/v1/replication.atl.h"
 #include "core/guest/guest.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/file_kinds.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/config/file_kinds.h"
 
 const char *const compute_bin_files[] = {"ha/resources.cfg", "ha/rules.cfg", "jobs.cfg", "replication.cfg",
                                          NULL};

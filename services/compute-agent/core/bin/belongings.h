@@ -5,7 +5,7 @@
 #ifndef COMPUTE_CORE_BIN_BELONGINGS_H
 #define COMPUTE_CORE_BIN_BELONGINGS_H
 
-#include "pure/bin.h"
+#include "pure/guest/bin.h"
 
 #define COMPUTE_BIN_HA_RESOURCE "ha-resource"
 #define COMPUTE_BIN_REPLICATION "replication"

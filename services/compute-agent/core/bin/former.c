@@ -2,8 +2,8 @@
 #include "core/bin/former.h"
 
 #include "atoll/bin/v1/record.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 static bool is_backup_job(const Atoll__Bin__V1__Belonging *belonging)
 {

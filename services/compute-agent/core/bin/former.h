@@ -1,10 +1,11 @@
-/* The jobs of a deleted guest, for its return from a backup (pure/former_guest.h). Results live in the arena.
+/* The jobs of a deleted guest, for its return from a backup (pure/guest/former_guest.h). Results live in the
+ * arena.
  */
 #ifndef COMPUTE_CORE_BIN_FORMER_H
 #define COMPUTE_CORE_BIN_FORMER_H
 
 #include "core/bin/belongings.h"
-#include "pure/former_guest.h"
+#include "pure/guest/former_guest.h"
 
 /*
  * Returns the line for the guest of a record that has its file and its belongings. Of a job, it keeps all

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "core/vm/config.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 #define HEX_DIGITS "0123456789abcdefABCDEF"
 

@@ -3,7 +3,7 @@
 #define COMPUTE_CORE_BIN_TEXT_H
 
 #include "core/guest/guest.h"
-#include "pure/bin.h"
+#include "pure/guest/bin.h"
 
 #define COMPUTE_BIN_LOCK "destroyed"
 

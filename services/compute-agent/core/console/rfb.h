@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_CONSOLE_RFB_H
 #define COMPUTE_CORE_CONSOLE_RFB_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 #define COMPUTE_RFB_VERSION "RFB 003.008\n" /* the server sends it first */
 

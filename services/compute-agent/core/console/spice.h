@@ -7,7 +7,7 @@
 #ifndef COMPUTE_CORE_CONSOLE_SPICE_H
 #define COMPUTE_CORE_CONSOLE_SPICE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { COMPUTE_SPICE_LINK = 34, COMPUTE_SPICE_HEADER_MAX = 18 };
 

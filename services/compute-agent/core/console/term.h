@@ -5,7 +5,7 @@
 #ifndef COMPUTE_CORE_CONSOLE_TERM_H
 #define COMPUTE_CORE_CONSOLE_TERM_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum compute_term_event {
     COMPUTE_TERM_MORE,

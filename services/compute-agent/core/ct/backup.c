@@ -11,9 +11,9 @@
 #include "core/guest/cleanup.h"
 #include "core/guest/restore.h"
 #include "core/guest/traits.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 enum { DEFAULT_GIB = 4 };
 

@@ -2,8 +2,8 @@
 #ifndef COMPUTE_CORE_CT_COMMAND_H
 #define COMPUTE_CORE_CT_COMMAND_H
 
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 /*
  * Splits a command at blanks. Single and double quotes group words. Inside double quotes, \n is a line feed,

@@ -8,9 +8,9 @@
 #include "core/ct/build.h"
 #include "core/ct/command.h"
 #include "core/ct/helper_spec.h"
-#include "pure/array.h"
-#include "pure/lxc_keys.h"
-#include "pure/nul_list.h"
+#include "pure/base/array.h"
+#include "pure/base/nul_list.h"
+#include "pure/guest/lxc_keys.h"
 
 void compute_ct_add(struct compute_ct_build *build, const char *key, const char *value)
 {

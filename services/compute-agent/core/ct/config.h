@@ -7,10 +7,10 @@
 
 #include "atoll/lxc/v1/helper.pb-c.h"
 #include "atoll/lxc/v1/lxc.pb-c.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
+#include "pure/codec/codec.h"
 
 enum { COMPUTE_CT_MEMORY_MIB = 512, COMPUTE_CT_SWAP_MIB = 512, COMPUTE_CT_TTYS = 2 };
 enum { COMPUTE_CPU_PERIOD_US = 100000, COMPUTE_CPU_LIMIT_MAX = 8192 };

@@ -5,7 +5,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "core/ct/build.h"
 #include "core/ct/volume.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static enum atl_code check_device(const struct compute_ct_build *build, const char *slot,
                                   const Atoll__Lxc__V1__Dev *dev)

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_CT_DHCP6_H
 #define COMPUTE_CORE_CT_DHCP6_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum compute_dhcp6_type { COMPUTE_DHCP6_SOLICIT = 1, COMPUTE_DHCP6_REQUEST = 3, COMPUTE_DHCP6_RENEW = 5 };
 

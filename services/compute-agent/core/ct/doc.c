@@ -5,7 +5,7 @@
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/update.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const struct atl_message *const file_table = &atl_msg_lxc_v1_File;
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;

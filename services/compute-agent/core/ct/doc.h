@@ -6,11 +6,11 @@
 #define COMPUTE_CORE_CT_DOC_H
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
-#include "pure/digest.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/digest.h"
 
 struct compute_ct_doc {
     struct atl_section *sections; /* in file order; [0] is the current configuration */

@@ -5,9 +5,9 @@
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "core/ct/setup.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
 
 /* Items that state a default, or that a start does not read. */
 static bool is_neutral(const char *item)

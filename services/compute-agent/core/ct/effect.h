@@ -3,7 +3,7 @@
 #define COMPUTE_CORE_CT_EFFECT_H
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Would a container that was started with config be the same with this value? Defaults that are spelt out and
  * the order of keys make no difference. value is as the codec writes it. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/helper.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { SERVERS_MAX = 16 };
 

@@ -8,10 +8,10 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/command.h"
 #include "core/ct/stat.h"
-#include "pure/json_read.h"
-#include "pure/nul_list.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/base/nul_list.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/utf8.h"
 
 enum { INDEX_DEPTH_MAX = 4, SHA256_DIGITS = 64, SIGRTMIN_LINUX = 34, SETTINGS_MAX = 32768, GROUPS_MAX = 64 };
 

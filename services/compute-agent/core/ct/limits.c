@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/ct/build.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static int64_t mib_bytes(bool given, int64_t mib, int64_t fallback)
 {

@@ -3,8 +3,8 @@
 #define COMPUTE_CORE_CT_MOUNT_MAP_H
 
 #include "atoll/lxc/v1/helper.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /*
  * Returns "DISK HOST COUNT" lines for the user ids (type 'u') or the group ids ('g'), in the arena. Container

@@ -5,9 +5,9 @@
 #include "core/ct/helper_spec.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/volume.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 static enum atl_code map_ids(struct compute_ct_build *build, struct compute_ct_mount *mount,
                              const char *idmap)

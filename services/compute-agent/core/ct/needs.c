@@ -5,7 +5,7 @@
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "core/ct/volume.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 void compute_ct_volume_needs(struct compute_needs *needs, const char *field, const char *volume)
 {

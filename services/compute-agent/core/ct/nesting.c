@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Earlier profiles deny writes below /sys, and AppArmor takes the detached /proc/sys of runc for that. */
 #define FIRST_GOOD_LXC "6.0.4-4+deb13u4"

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 #define KEYS_FILE     "/.ssh/authorized_keys"
 #define GETTY_FOLDER  "/etc/systemd/system/container-getty@.service.d"

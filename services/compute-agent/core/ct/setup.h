@@ -6,7 +6,7 @@
 #define COMPUTE_CORE_CT_SETUP_H
 
 #include "atoll/lxc/v1/helper.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct compute_ct_file {
     const char *path;   /* absolute inside the container */

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "core/ct/setup.h"
-#include "pure/buf.h"
-#include "pure/ip.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/ip.h"
 
 enum family { FAMILY_NONE, FAMILY_IFUPDOWN, FAMILY_NETWORKD, FAMILY_IFCFG, FAMILY_KEYFILE, FAMILY_WICKED };
 enum { FAMILIES = FAMILY_WICKED + 1, CHOICES = 3 };

@@ -2,7 +2,7 @@
 #include <strings.h>
 
 #include "core/ct/setup.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct sign {
     const char *text;

@@ -1,7 +1,7 @@
 /* The marked sections that Atoll owns in a container's files. It takes over those of Proxmox VE. */
 #include "core/ct/setup.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 static const struct marks {
     const char *begin;

@@ -7,8 +7,8 @@
 #include "core/ct/update.h"
 #include "core/ct/volume.h"
 #include "core/guest/guest.h"
-#include "pure/import_lock.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/guest/import_lock.h"
 
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 uint64_t compute_ct_keyed(const char *text, const char *name)
 {

@@ -2,8 +2,8 @@
 #ifndef COMPUTE_CORE_CT_STAT_H
 #define COMPUTE_CORE_CT_STAT_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* Returns the number after a name in "anon 12\ninactive_file 34\n", or 0 if the name is missing. */
 uint64_t compute_ct_keyed(const char *text, const char *name);

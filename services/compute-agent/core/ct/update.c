@@ -9,7 +9,7 @@
 #include "core/ct/volume.h"
 #include "core/guest/guest.h"
 #include "core/guest/traits.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 
 enum compute_ct_volume_kind compute_ct_volume_kind(const char *volume)
 {

@@ -3,8 +3,8 @@
 #define COMPUTE_CORE_CT_VOLUME_H
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum compute_ct_volume_kind {
     COMPUTE_CT_VOLUME_NEW,      /* "local:8": a new volume of 8 GiB; "local:0": a folder without a limit */

@@ -8,10 +8,10 @@
 #include "atoll/sdn/v1/address.atl.h"
 #include "core/guest/ports.h"
 #include "core/vm/config.h"
-#include "pure/array.h"
-#include "pure/ip.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/lines.h"
 
 static void add_claim(struct compute_claims *claims, struct compute_claim claim, struct atl_arena *arena)
 {

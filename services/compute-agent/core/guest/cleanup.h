@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_GUEST_CLEANUP_H
 #define COMPUTE_CORE_GUEST_CLEANUP_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /*
  * Returns whether a clean-up must keep volid ("STORAGE:NAME", or "STORAGE:" for a whole storage).

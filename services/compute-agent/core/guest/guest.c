@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/import_lock.h"
+#include "pure/guest/import_lock.h"
 
 enum { VMID_MIN = 100, VMID_MAX = 999999999 };
 

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_GUEST_GUEST_H
 #define COMPUTE_CORE_GUEST_GUEST_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* The names that differ between virtual machines and containers. Compare kinds by address. */
 struct compute_guest_kind {

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_GUEST_GUEST_STATES_H
 #define COMPUTE_CORE_GUEST_GUEST_STATES_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum compute_state { COMPUTE_STOPPED, COMPUTE_RUNNING, COMPUTE_PAUSED, COMPUTE_STATES };
 enum compute_command {

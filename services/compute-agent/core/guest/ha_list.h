@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_GUEST_HA_LIST_H
 #define COMPUTE_CORE_GUEST_HA_LIST_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct compute_ha_entry {
     char state[16]; /* desired state; default: "started" */

@@ -4,7 +4,7 @@
 
 #include "atoll/ha/v1/local.pb-c.h"
 #include "atoll/ha/v1/state.pb-c.h"
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum compute_ha_outcome { COMPUTE_HA_WAITS, COMPUTE_HA_DONE, COMPUTE_HA_FAILED };
 

@@ -6,10 +6,10 @@
 
 #include "atoll/guest/v1/journal.msg.h"
 #include "core/guest/guest.h"
-#include "pure/array.h"
-#include "pure/base64.h"
-#include "pure/number.h"
-#include "pure/pack.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/base64.h"
 
 /* --- the stored formats 1 to 5, in which a container's journal is a step and its words --- */
 

@@ -3,7 +3,7 @@
 #define COMPUTE_CORE_GUEST_JOURNAL_H
 
 #include "atoll/guest/v1/journal.pb-c.h" /* IWYU pragma: export */
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Returns the journal of the operation that holds `lock`. Returns NULL if the line is NULL, damaged or of
  * another lock. */

@@ -8,8 +8,8 @@
 #include "atoll/sdn/v1/config.atl.h"
 #include "core/guest/ports.h"
 #include "core/guest/startup.h"
-#include "pure/array.h"
-#include "pure/lines.h"
+#include "pure/base/array.h"
+#include "pure/formats/lines.h"
 
 static const char *text_of(const struct compute_needs *needs, const ProtobufCMessage *settings,
                            const char *name)

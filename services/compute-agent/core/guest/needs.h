@@ -9,8 +9,8 @@
 #define COMPUTE_CORE_GUEST_NEEDS_H
 
 #include "core/guest/guest.h"
-#include "pure/codec.h"
-#include "pure/tags.h"
+#include "pure/codec/codec.h"
+#include "pure/guest/tags.h"
 
 /* The texts of sdn/running/vnets.cfg and sdn/vnets.cfg; NULL: no such file. */
 struct compute_vnets {

@@ -5,7 +5,7 @@
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "atoll/network/v1/port.pb-c.h"
 #include "atoll/qemu/v1/qemu.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /*
  * These return a request in the arena, which borrows from the configuration. `only` selects one setting, such

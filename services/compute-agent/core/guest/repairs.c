@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/backoff.h"
+#include "pure/base/backoff.h"
 
 static const atl_ns first_pause = 2 * ATL_SECOND;
 static const atl_ns longest_pause = 10 * ATL_MINUTE;

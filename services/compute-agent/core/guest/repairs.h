@@ -7,7 +7,7 @@
 #ifndef COMPUTE_CORE_GUEST_REPAIRS_H
 #define COMPUTE_CORE_GUEST_REPAIRS_H
 
-#include "pure/upid.h"
+#include "pure/base/upid.h"
 
 enum { COMPUTE_UNFINISHED_MAX = 8, COMPUTE_REPAIR_ERROR_MAX = 512 };
 

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.atl.h"
-#include "pure/acl.h"
-#include "pure/codec.h"
-#include "pure/storage_map.h"
-#include "pure/storage_types.h"
-#include "pure/tags.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/guest/tags.h"
+#include "pure/storage/storage_map.h"
+#include "pure/storage/storage_types.h"
 
 enum atl_code compute_restore_check_map(const char *map, struct atl_arena *arena, struct atl_error *err)
 {

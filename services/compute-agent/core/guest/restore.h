@@ -3,7 +3,7 @@
 #define COMPUTE_CORE_GUEST_RESTORE_H
 
 #include "core/guest/guest.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Checks the parameter `storage-map`, which may be NULL. Errors: ATL_E_INVALID it is ambiguous. */
 ATL_MUST_CHECK enum atl_code compute_restore_check_map(const char *map, struct atl_arena *arena,
@@ -26,8 +26,8 @@ ATL_MUST_CHECK enum atl_code compute_restore_check_finished(const struct compute
                                                             const char *unfinished, struct atl_error *err);
 /* True if a restore may take over the lock of a guest that has no active task. */
 bool compute_restore_passes_lock(const char *lock, const char *unfinished, bool is_in_place);
-/* Returns the tags during a restore in place: the present and the given ones. style: see pure/tags.h. All may
- * be NULL. */
+/* Returns the tags during a restore in place: the present and the given ones. style: see pure/guest/tags.h.
+ * All may be NULL. */
 char *compute_restore_interim_tags(const char *present, const char *given, const char *style,
                                    struct atl_arena *arena);
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/vm/disks.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { SHOWN_VALUE_MAX = 300 };
 

@@ -4,8 +4,8 @@
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "atoll/qemu/v1/qemu.pb-c.h"
-#include "pure/preview.h"
-#include "pure/remote.h"
+#include "pure/codec/preview.h"
+#include "pure/codec/remote.h"
 
 struct compute_reverts {
     uint32_t vmid;

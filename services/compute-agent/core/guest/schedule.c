@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum period { HOURLY, DAILY, WEEKLY, MONTHLY, PERIODS };
 static const char *const period_names[PERIODS] = {"hourly", "daily", "weekly", "monthly"};

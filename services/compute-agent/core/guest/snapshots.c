@@ -7,7 +7,7 @@
 
 #include "atoll/guest/v1/snapshot.msg.h"
 #include "core/guest/traits.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 bool compute_snapshots_is_snapshot(const struct atl_section *section)
 {

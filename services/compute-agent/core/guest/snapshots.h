@@ -8,7 +8,7 @@
 #define COMPUTE_CORE_GUEST_SNAPSHOTS_H
 
 #include "atoll/guest/v1/snapshot.pb-c.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 /*
  * A view of a parsed file. The functions change the owner's array through the pointers. The message of the

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_GUEST_STARTUP_H
 #define COMPUTE_CORE_GUEST_STARTUP_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct compute_startup {
     uint32_t vmid;

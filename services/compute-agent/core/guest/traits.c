@@ -1,7 +1,7 @@
 /* Selects the settings of a guest by their proto options. */
 #include "core/guest/traits.h"
 
-#include "pure/codec_fields.h"
+#include "pure/codec/codec_fields.h"
 
 bool compute_setting_has(const struct atl_message *table, const char *name, unsigned int traits)
 {

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_GUEST_TRAITS_H
 #define COMPUTE_CORE_GUEST_TRAITS_H
 
-#include "pure/contract.h"
+#include "pure/codec/contract.h"
 
 /* True if a setting such as "net0" has one of these traits (ATL_S_...). An unknown name has none. */
 bool compute_setting_has(const struct atl_message *table, const char *name, unsigned int traits);

@@ -7,7 +7,7 @@
 #include "core/ct/doc.h"
 #include "core/guest/guest.h"
 #include "core/vm/config.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Returns NULL for "dhcp" and the like. */
 static const char *fixed_address(const char *text)

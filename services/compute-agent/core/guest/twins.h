@@ -4,8 +4,8 @@
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "atoll/qemu/v1/qemu.pb-c.h"
-#include "pure/arena.h"
-#include "pure/ip.h"
+#include "pure/base/arena.h"
+#include "pure/formats/ip.h"
 
 /* The other guests that have the addresses of an interface. 0: none. */
 struct compute_nic_conflict {

@@ -7,10 +7,10 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
-#include "pure/array.h"
-#include "pure/collection.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
+#include "pure/formats/lines.h"
 
 static const char cpu_header[] = "cpu-model:";
 static const char custom_prefix[] = "custom-";

@@ -7,7 +7,7 @@
 #define COMPUTE_CORE_HARDWARE_CATALOG_H
 
 #include "atoll/qemu/v1/qemu.pb-c.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum compute_catalog_kind { COMPUTE_PCI, COMPUTE_USB, COMPUTE_DIR, COMPUTE_CPU_MODELS, COMPUTE_CATALOGS };
 

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 static const char **new_list(const char *text, struct atl_arena *arena)
 {

@@ -3,7 +3,7 @@
 #ifndef COMPUTE_CORE_HARDWARE_NAMES_H
 #define COMPUTE_CORE_HARDWARE_NAMES_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* These return NULL-terminated lists. The first two read `-cpu help`, the third `-machine help`. */
 const char **compute_qemu_cpus(const char *help, struct atl_arena *arena);

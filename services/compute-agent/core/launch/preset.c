@@ -9,7 +9,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/advice.h"
 #include "core/vm/domxml.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { WORDS = 15 };
 

@@ -3,7 +3,7 @@
 #define COMPUTE_CORE_LAUNCH_PRESET_H
 
 #include "atoll/qemu/v1/launch.pb-c.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 /* The facts that a preset refers to. Each text but `storage`, `bridge` and `kind` may be NULL. */
 struct compute_launch_facts {

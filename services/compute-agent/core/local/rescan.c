@@ -6,8 +6,8 @@
 #include "core/ct/update.h"
 #include "core/vm/disks.h"
 #include "core/vm/update.h"
-#include "pure/number.h"
-#include "pure/volid.h"
+#include "pure/base/number.h"
+#include "pure/storage/volid.h"
 
 struct comparison {
     const struct compute_rescan *rescan;

@@ -12,9 +12,9 @@
 #include "core/migration/ct.h"
 #include "core/vm/disks.h"
 #include "core/vm/update.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 static const Atoll__Remote__V1__Imported *find_imported(const Atoll__Remote__V1__AdmitRequest *arrival,
                                                         const char *volid)

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/json_read.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 enum { CONNECT_S = 300, SILENCE_S = 3600, STALL_S = 600, CLOSE_S = 30, QUIET_S = 10 };
 

@@ -6,8 +6,8 @@
 #define COMPUTE_CORE_MIGRATION_CONTROL_H
 
 #include "core/guest/guest.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 enum {
     COMPUTE_CONTROL_LINE_MAX = 2 << 20,

@@ -7,8 +7,8 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "core/guest/snapshots.h"
-#include "pure/array.h"
-#include "pure/storage_map.h"
+#include "pure/base/array.h"
+#include "pure/storage/storage_map.h"
 
 /* Called for each volume id of a configuration. It may replace *volid. */
 typedef void volid_fn(const char *name, char **volid, bool declared_shared, void *user);

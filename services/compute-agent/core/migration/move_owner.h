@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_MIGRATION_MOVE_OWNER_H
 #define COMPUTE_CORE_MIGRATION_MOVE_OWNER_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* Current state of the guest's file under the source node in the tree. */
 enum compute_move_file {

@@ -6,7 +6,7 @@
 
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/storage_types.h"
+#include "pure/storage/storage_types.h"
 
 const struct compute_move_storage_config *compute_move_storage_configs(const char *text,
                                                                        struct atl_arena *arena,

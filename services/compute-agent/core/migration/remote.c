@@ -5,7 +5,7 @@
 
 #include "core/migration/ct.h"
 #include "core/migration/vm.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static enum atl_code refuse(const char *name, const char *reason, struct atl_error *err)
 {

@@ -1,8 +1,8 @@
 /* The words for the steps of a migration. */
 #include "core/migration/step.h"
 
-#include "pure/base.h"
-#include "pure/text.h"
+#include "pure/base/base.h"
+#include "pure/base/text.h"
 
 static const char *const step_words[COMPUTE_STEPS] = {
     [COMPUTE_STEP_ASK] = "ask",         [COMPUTE_STEP_FACTS] = "facts",

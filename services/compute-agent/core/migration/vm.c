@@ -7,9 +7,9 @@
 
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
-#include "pure/array.h"
-#include "pure/cluster_options.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/config/cluster_options.h"
 
 struct list {
     struct atl_arena *arena;

@@ -6,9 +6,9 @@
 #include "core/migration/vm.h"
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/storage_map.h"
+#include "pure/storage/volid.h"
 
 /* --- volume plan --- */
 

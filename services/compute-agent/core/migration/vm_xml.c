@@ -3,7 +3,7 @@
 
 #include "core/migration/vm.h"
 #include "core/vm/xml.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Escapes the text as libvirt does in attributes and elements. */
 static const char *escape_text(const char *text, struct atl_arena *arena)

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_NODE_FIGURES_H
 #define COMPUTE_CORE_NODE_FIGURES_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* Percentages of the last ten seconds in which some or all tasks waited. All zero means unknown. */
 struct compute_stalls {

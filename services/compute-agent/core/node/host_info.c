@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { SOCKETS_MAX = 64 };
 

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_NODE_HOST_INFO_H
 #define COMPUTE_CORE_NODE_HOST_INFO_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct compute_node_cpu {
     uint32_t cpus;

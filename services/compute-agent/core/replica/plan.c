@@ -7,9 +7,9 @@
 #include "core/ct/slots.h"
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 enum { SECTOR = 512, LATE_WRITES_BYTES = 1 << 30 };
 

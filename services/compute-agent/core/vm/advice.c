@@ -6,7 +6,7 @@
 #include "atoll/qemu/v1/advice.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/domxml.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { QUEUES_FROM_VCPUS = 4, ADVISED_QUEUES_MAX = 8, SCSI_DRIVES = 31 };
 

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_VM_BALLOON_H
 #define COMPUTE_CORE_VM_BALLOON_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 /* All sizes are bytes. */
 struct compute_node_memory {

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 bool compute_is_arm(const Atoll__Qemu__V1__Config *config)
 {

@@ -5,7 +5,7 @@
 #include "core/guest/ports.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static void reject_drive_option(struct atl_errors *errors, const struct compute_drive *item, bool given,
                                 const char *option)

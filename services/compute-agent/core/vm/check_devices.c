@@ -3,7 +3,7 @@
 
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static void reject_if(struct atl_errors *errors, bool applies, const char *name, const char *text)
 {

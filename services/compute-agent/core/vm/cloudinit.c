@@ -10,9 +10,9 @@
 
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
-#include "pure/buf.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
 
 enum { SLOTS = 32 };
 

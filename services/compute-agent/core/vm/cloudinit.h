@@ -8,7 +8,7 @@
 
 #include "atoll/qemu/v1/qemu.pb-c.h"
 #include "core/vm/drive.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum compute_cloudinit_role {
     COMPUTE_CLOUDINIT_USER,

@@ -1,7 +1,7 @@
 /* Completes the QEMU command that libvirt shows; see command.h. */
 #include "core/vm/command.h"
 
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 enum { NETS_MAX = 32 };
 

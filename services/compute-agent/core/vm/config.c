@@ -7,7 +7,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/domxml.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static Atoll__Qemu__V1__File *file_empty(struct atl_arena *arena)
 {

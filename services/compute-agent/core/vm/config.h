@@ -6,8 +6,8 @@
 #define COMPUTE_CORE_VM_CONFIG_H
 
 #include "core/vm/drive.h"
-#include "pure/codec.h"
-#include "pure/digest.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/digest.h"
 
 enum { COMPUTE_MAC_SIZE = 18, COMPUTE_UUID_SIZE = 37 };
 

@@ -3,8 +3,8 @@
 
 #include "core/hardware/names.h"
 #include "core/vm/config.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { FLAGS_MAX = 1400 }; /* more than fit into the parameter of a model */
 

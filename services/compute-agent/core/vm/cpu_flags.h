@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_VM_CPU_FLAGS_H
 #define COMPUTE_CORE_VM_CPU_FLAGS_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Lists such as "+aes;-pcid", which name each flag once. */
 struct compute_cpu_flags {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/vm/disks.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 const char *compute_disk_source_type(const struct compute_volume *volume)
 {

@@ -6,10 +6,10 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/update.h"
 #include "core/vm/xml.h"
-#include "pure/number.h"
-#include "pure/pack.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/storage/volid.h"
 
 static enum compute_disk_role role_of(const Atoll__Qemu__V1__Drive *drive)
 {

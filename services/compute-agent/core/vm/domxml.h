@@ -9,8 +9,8 @@
 #include "core/vm/drive.h"
 #include "core/vm/qemu_versions.h"
 #include "core/vm/xml.h"
-#include "pure/hardware.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/guest/hardware.h"
 
 /* Location of a disk, as reported by storage-agent. */
 struct compute_volume {

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/json_write.h"
 
 /* Splits words like a shell: at whitespace, except inside quotes or after a backslash. */
 static const char *next_word(const char **at, struct atl_arena *arena)

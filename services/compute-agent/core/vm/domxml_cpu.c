@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 /* Levels of the x86-64 psABI, which neither QEMU nor libvirt knows by these names. */
 static const struct cpu_level {

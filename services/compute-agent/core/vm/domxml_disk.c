@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "core/vm/config.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { LSI_UNITS = 7, SD_OF_SATA = 32, SD_OF_IDE = 40 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 const char *compute_machine_device(const struct compute_machine *machine, const char *name)
 {

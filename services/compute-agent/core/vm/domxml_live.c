@@ -7,7 +7,7 @@
 
 #include "core/guest/ports.h"
 #include "core/vm/disk_source.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { NETS_MAX = 32 };
 

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { SPARE_PORTS = 6, PORTS_MAX = 200 };
 /* The conventional buses. MAIN is the root bus of i440fx, and a bridge on q35. */

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { DIMM_SLOTS = 16, MEMORY_LIMIT_MIB = 256 << 10, APIC_CPUS_MAX = 255 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "core/vm/config.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { NEC_PORTS_DEFAULT = 4 };
 

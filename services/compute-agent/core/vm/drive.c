@@ -9,9 +9,9 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/disk_source.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 static const char *const bus_names[COMPUTE_BUSES] = {"ide", "sata", "scsi", "virtio"};
 

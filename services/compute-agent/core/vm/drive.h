@@ -3,8 +3,8 @@
 #define COMPUTE_CORE_VM_DRIVE_H
 
 #include "atoll/qemu/v1/qemu.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum compute_bus { COMPUTE_IDE, COMPUTE_SATA, COMPUTE_SCSI, COMPUTE_VIRTIO, COMPUTE_BUSES };
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/qemu.msg.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 static bool drive_holds(const Atoll__Qemu__V1__Drive *drive, const char *volid)
 {

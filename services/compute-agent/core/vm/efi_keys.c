@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* Offsets in the headers of the volume, the store, a variable and a list of signatures. */
 enum { VOLUME_LENGTH_AT = 48, STORE_SIZE_AT = 16, STORE_BYTES = 28, GUID_BYTES = 16 };

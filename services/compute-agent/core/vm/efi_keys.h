@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_VM_EFI_KEYS_H
 #define COMPUTE_CORE_VM_EFI_KEYS_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { COMPUTE_EFI_CERTIFICATES = 4 };
 

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_VM_EFI_STORE_H
 #define COMPUTE_CORE_VM_EFI_STORE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { COMPUTE_EFI_DISK_MAX = 64 << 20 };
 

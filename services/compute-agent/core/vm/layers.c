@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/vm/xml.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Returns a copy of the next disk element and advances *rest, or returns NULL. */
 static const char *next_disk(const char **rest, struct atl_arena *arena)

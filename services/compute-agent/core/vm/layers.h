@@ -3,7 +3,7 @@
 #define COMPUTE_CORE_VM_LAYERS_H
 
 #include "core/vm/disk_source.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* True if a disk is a qcow2 image, which may have or get layers. */
 bool compute_domain_has_qcow2(const char *xml);

@@ -5,8 +5,8 @@
 #ifndef COMPUTE_CORE_VM_MEMORY_IMAGE_H
 #define COMPUTE_CORE_VM_MEMORY_IMAGE_H
 
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 enum { COMPUTE_MEMORY_XML_AT = 92, COMPUTE_MEMORY_HEADER_MAX = 1 << 20 };
 

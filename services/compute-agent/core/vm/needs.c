@@ -6,8 +6,8 @@
 
 #include "core/hardware/catalog.h"
 #include "core/vm/domxml.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 static const char *const allocate[] = {"Datastore.AllocateSpace", NULL};
 

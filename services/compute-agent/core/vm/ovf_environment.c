@@ -3,8 +3,8 @@
 
 #include "core/vm/cloudinit.h"
 #include "core/vm/xml.h"
-#include "pure/lines.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
+#include "pure/formats/lines.h"
 
 #define NAMESPACE "http://schemas.dmtf.org/ovf/environment/1"
 

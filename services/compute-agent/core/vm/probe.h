@@ -6,7 +6,7 @@
 #ifndef COMPUTE_CORE_VM_PROBE_H
 #define COMPUTE_CORE_VM_PROBE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 #define COMPUTE_PROBE_WORD "ATOLL-PROBE-OK"
 enum { COMPUTE_PROBE_SIZE = 512, COMPUTE_PROBE_VERSION = 1, COMPUTE_PROBE_S = 6 };

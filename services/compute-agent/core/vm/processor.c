@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/migrate.atl.h"
-#include "pure/base64.h"
-#include "pure/buf.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/base64.h"
 
 #define COMMENT_BEGIN "</domain>\n<!-- processor "
 

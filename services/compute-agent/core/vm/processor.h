@@ -6,8 +6,8 @@
 #define COMPUTE_CORE_VM_PROCESSOR_H
 
 #include "atoll/qemu/v1/migrate.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { COMPUTE_FEATURES_MAX = 1024 };
 

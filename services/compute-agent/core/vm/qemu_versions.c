@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define VERSION(major, minor, micro) ((major) * 1000000UL + (minor) * 1000UL + (micro))
 

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_VM_QEMU_VERSIONS_H
 #define COMPUTE_CORE_VM_QEMU_VERSIONS_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct compute_qemu_traits {
     bool io_uring_is_safe;     /* otherwise a request that must be repeated can stay in the queue for good */

@@ -8,10 +8,10 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/hardware/catalog.h"
 #include "core/vm/domxml.h"
-#include "pure/array.h"
-#include "pure/ssh_keys.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/ssh_keys.h"
+#include "pure/storage/volid.h"
 
 /* "local:1G" is neither a volume nor the size of a new one. */
 static void check_size_unit(const struct compute_drive *item, struct atl_errors *errors)

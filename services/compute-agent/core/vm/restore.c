@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "core/vm/update.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 /* --- in-place --- */
 

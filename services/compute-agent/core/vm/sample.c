@@ -5,11 +5,11 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/domxml.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
 
 enum { KIB = 1024, BYTES_IN = 0, BYTES_OUT = 1, BALLOON_TOTAL = 0 };
 

@@ -4,7 +4,7 @@
 
 #include "core/guest/guest_states.h"
 #include "core/node/figures.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum compute_pause_cause {
     COMPUTE_PAUSE_OTHER,

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 
 enum { CAUSE_BYTES_MAX = 400 };
 

@@ -12,9 +12,9 @@
 #include "core/vm/domxml.h"
 #include "core/vm/drive_move.h"
 #include "core/vm/request.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 
 const char *compute_hot_to_text(enum compute_hot_kind kind)
 {

@@ -2,7 +2,7 @@
 #ifndef COMPUTE_CORE_VM_XML_H
 #define COMPUTE_CORE_VM_XML_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { COMPUTE_XML_DEPTH = 48 }; /* each of up to 32 layers of a disk lies inside the one above */
 

@@ -3,7 +3,7 @@
 #define COMPUTE_CT_HELPER_FILL_H
 
 #include "ct/helper/helper.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Runs in the sandbox, with the archive as descriptor 4. Sets *ret_settings for an OCI image. */
 typedef enum atl_code compute_ct_extract_fn(const Atoll__Lxc__V1__UnpackSpec *spec, struct atl_arena *arena,

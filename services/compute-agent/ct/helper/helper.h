@@ -6,9 +6,9 @@
 #define COMPUTE_CT_HELPER_HELPER_H
 
 #include "atoll/lxc/v1/helper.pb-c.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum { COMPUTE_CT_SPEC_BYTES_MAX = 4 << 20 };
 

@@ -14,7 +14,7 @@
 #include "ct/helper/fill.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 static const char *const types[] = {"ed25519", "ecdsa", "rsa"};
 

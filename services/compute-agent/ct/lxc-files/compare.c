@@ -7,7 +7,7 @@
 
 #include "ct/lxc-files/in_place.h"
 #include "io/fs.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 #define CAPABILITY "security.capability"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "ct/lxc-files/files.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct compute_ct_exclude {
     const struct compute_ct_exclude *next;

@@ -19,7 +19,7 @@
 
 #include "ct/lxc-files/live.h"
 #include "io/fs.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { GIVEN_CONTROL_FD = 3, GIVEN_SCRATCH_FD = 5, NAMES_BYTES_MAX = 16 << 20 };
 

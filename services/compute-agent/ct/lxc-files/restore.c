@@ -10,8 +10,8 @@
 #include "ct/lxc-files/in_place.h"
 #include "ct/lxc-files/live.h"
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { REPORTS_MAX = 20 };
 

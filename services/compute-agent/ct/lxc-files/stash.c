@@ -16,7 +16,7 @@
 #include "ct/lxc-files/live.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { OPEN_FOLDERS_MAX = 64 };
 

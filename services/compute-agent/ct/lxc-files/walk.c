@@ -7,8 +7,8 @@
 
 #include "ct/lxc-files/files.h"
 #include "io/fs.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { EXCLUDE_FILE_MAX = 1 << 20, NAMES_DEFAULT = 1 << 20 };
 

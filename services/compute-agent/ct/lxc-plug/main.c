@@ -22,7 +22,7 @@
 #include "bus/bus.h"
 #include "drivers/lxc.h"
 #include "io/fs.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 #define RESTART_WITHIN (20 * ATL_SECOND)
 #define RETRY_PAUSE    (100 * ATL_MS)

@@ -9,7 +9,7 @@
 
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static enum atl_code add_setting(struct lxc_container *container, const char *key, const char *value,
                                  struct atl_error *err)

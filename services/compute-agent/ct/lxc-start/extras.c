@@ -8,7 +8,7 @@
 #include "ct/lxc-start/start.h"
 #include "drivers/lxc.h"
 #include "io/file_probe.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Asks lxcfs only once, because a start must not wait twice for one that hangs. */
 bool compute_ct_has_lxcfs(void)

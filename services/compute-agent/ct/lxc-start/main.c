@@ -30,7 +30,7 @@
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
 #include "io/fs.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct setup_args {
     const Atoll__Lxc__V1__Setup *setup;

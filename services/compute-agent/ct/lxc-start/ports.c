@@ -18,7 +18,7 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/process.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 enum { DEFAULT_MTU = 1500 };
 

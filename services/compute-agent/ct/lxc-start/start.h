@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 #include "atoll/lxc/v1/helper.pb-c.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 #include "task/task.h"
 
 enum { COMPUTE_CT_HELPER_TASK_TYPES = 1 };

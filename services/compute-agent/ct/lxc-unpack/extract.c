@@ -11,7 +11,7 @@
 #include "io/fs.h"
 #include "io/wait.h"
 #include "io/write_behind.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum {
     ENTRIES_MAX = 10000000,

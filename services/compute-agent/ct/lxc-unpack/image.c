@@ -10,7 +10,7 @@
 
 #include "core/ct/setup.h"
 #include "ct/lxc-unpack/unpack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { LINKS_MAX = 4 };
 

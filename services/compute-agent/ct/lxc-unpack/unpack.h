@@ -6,7 +6,7 @@
 #include <archive_entry.h>
 
 #include "ct/helper/helper.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { COMPUTE_CT_BLOCK_BYTES = 1 << 18 };
 

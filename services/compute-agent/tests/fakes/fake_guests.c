@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { LINE = 128, FAULTS = 4096 };
 

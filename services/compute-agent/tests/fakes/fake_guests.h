@@ -12,8 +12,8 @@
 #define COMPUTE_TESTS_FAKES_FAKE_GUESTS_H
 
 #include "core/guest/guest_states.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* drivers/driver.c looks these up by name. */
 extern const struct compute_driver compute_fake_driver;

@@ -11,9 +11,9 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 #include "io/fs.h"
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 const char **compute_host_list(const char *folder, struct atl_arena *arena)
 {

@@ -6,7 +6,7 @@
 #include "atoll/mapping/v1/mapping.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/collection.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"

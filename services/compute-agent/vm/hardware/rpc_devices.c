@@ -7,7 +7,7 @@
 #include "core/hardware/names.h"
 #include "core/vm/config.h"
 #include "io/fs.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"
 

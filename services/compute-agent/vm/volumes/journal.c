@@ -5,7 +5,7 @@
 
 #include "atoll/guest/v1/journal.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 #include "vm/hooks.h"
 #include "vm/query.h"
 

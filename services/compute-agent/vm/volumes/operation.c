@@ -7,7 +7,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/cleanup.h"
 #include "guest/task_volumes.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 #include "vm/volumes/journal.h"
 
 enum atl_code compute_vm_write_note(struct compute_vm_task *worker, const char *name, const char *text,

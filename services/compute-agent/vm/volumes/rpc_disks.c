@@ -9,7 +9,7 @@
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "guest/target_storage.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 #include "vm/volumes/rpc.h"
 
 static uint64_t choose_limit(const struct compute_vm_start *start, enum atl_transfer transfer,

@@ -7,7 +7,7 @@
 #include "bus/handlers.h"
 #include "guest/guest.h"
 #include "guest/keep_current.h"
-#include "pure/volid.h"
+#include "pure/storage/volid.h"
 #include "vm/volumes/rpc.h"
 
 static enum atl_code rpc_list(struct compute_vm_module *qemu, struct atl_request *request,

@@ -10,7 +10,7 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/wait.h"
-#include "pure/foreign.h"
+#include "pure/base/foreign.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
 #include "vm/volumes/chain.h"

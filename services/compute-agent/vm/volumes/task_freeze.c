@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "io/wait.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 #include "task/undone.h"
 #include "vm/qmp.h"
 #include "vm/volumes/operation.h"

@@ -4,8 +4,8 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disk_source.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
 #include "task/wait.h"
 #include "vm/mirror_room.h"
 #include "vm/qmp.h"

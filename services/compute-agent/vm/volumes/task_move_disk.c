@@ -5,8 +5,8 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disk_source.h"
 #include "guest/crash.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/storage/volid.h"
 #include "vm/volumes/journal.h"
 
 static struct compute_disk *find_disk(struct compute_vm_task *worker)

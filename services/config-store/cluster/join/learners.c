@@ -4,7 +4,7 @@
 #include "atoll/cluster/v1/work.msg.h"
 #include "cluster/internal.h"
 #include "io/log.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
 /* seconds after the deadline; then any node cleans up, not only the admitting one */

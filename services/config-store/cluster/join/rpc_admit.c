@@ -13,11 +13,11 @@
 #include "cluster/secrets/pki.h"
 #include "core/migrations/migrations.h"
 #include "identity/identity.h"
-#include "pure/codec.h"
-#include "pure/foreign.h"
-#include "pure/number.h"
-#include "pure/pack.h"
-#include "pure/stored_format.h"
+#include "pure/base/foreign.h"
+#include "pure/base/number.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
+#include "pure/formats/stored_format.h"
 #include "view/view.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)

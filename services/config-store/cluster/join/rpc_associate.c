@@ -10,8 +10,8 @@
 #include "atoll/store/v1/directory.msg.h"
 #include "bus/directory.h"
 #include "cluster/internal.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 static const char role[] = "api-gateway";
 

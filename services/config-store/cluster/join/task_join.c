@@ -7,7 +7,7 @@
 
 #include "cluster/daemons.h"
 #include "cluster/task_internal.h"
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 #include "rest/peer.h"
 #include "task/wait.h"
 #include "tree/drivers/seal.h"

@@ -8,8 +8,8 @@
 #include "cluster/internal.h"
 #include "identity/identity.h"
 #include "io/random.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "view/view.h"
 
 #define TOKEN_PAUSE (200 * ATL_MS)

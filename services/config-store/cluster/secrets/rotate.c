@@ -11,8 +11,8 @@
 #include "cluster/local_etcd.h"
 #include "identity/identity.h"
 #include "io/log.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 #define SOON         (200 * ATL_MS) /* between steps of a rotation */
 #define UPKEEP_EVERY (5 * ATL_SECOND)

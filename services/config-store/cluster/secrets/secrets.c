@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "io/random.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 #include "tree/drivers/seal.h"
 
 #define NEXT_GENERATION "next/generation"

@@ -9,7 +9,7 @@
 #include "cluster/crash.h"
 #include "cluster/witness/witness.h"
 #include "io/process.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static const char usage[] =
     "usage: atoll-witness [--state-dir DIR] [--launcher PATH] serve\n"

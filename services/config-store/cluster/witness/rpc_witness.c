@@ -9,9 +9,9 @@
 #include "cluster/internal.h"
 #include "cluster/local_etcd.h"
 #include "io/log.h"
-#include "pure/codec.h"
-#include "pure/foreign.h"
-#include "pure/text.h"
+#include "pure/base/foreign.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 #define CALL_TIMEOUT  (5 * ATL_SECOND)
 #define PROBE_TIMEOUT (2 * ATL_SECOND)

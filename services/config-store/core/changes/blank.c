@@ -2,8 +2,8 @@
 #include "core/changes/blank.h"
 
 #include "atoll/changes/v1/changes.msg.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
 
 enum { BLANKED_MAX = 1000 };
 

@@ -4,7 +4,7 @@
 
 #include "core/changes/entry.h"
 #include "core/tree/tree.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 #define CONFIG_BLANKED_PATH "priv/blanked-changes"
 

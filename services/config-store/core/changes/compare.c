@@ -7,10 +7,10 @@
 #include "atoll/changes/v1/changes.msg.h"
 #include "core/changes/sheets.h"
 #include "core/tree/path.h"
-#include "pure/array.h"
-#include "pure/bin.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/bin.h"
 
 /* A node exists while it has a file here. */
 #define NODE_RECORDS ".state/directory/"

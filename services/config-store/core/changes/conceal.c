@@ -4,9 +4,9 @@
 
 #include "atoll/changes/v1/changes.msg.h"
 #include "core/changes/sheets.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/url.h"
 
 enum { VALUE_BYTES_MAX = 32 << 10 };
 

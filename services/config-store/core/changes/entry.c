@@ -3,12 +3,12 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/upid.h"
-#include "pure/utf8.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
+#include "pure/formats/utf8.h"
 
 enum { ID_BYTES_MAX = 64, SUMMARY_BYTES = 160, SHOWN_CHARACTERS = 60 };
 

@@ -3,8 +3,8 @@
 #define CONFIG_CORE_CHANGES_ENTRY_H
 
 #include "atoll/changes/v1/changes.atl.h"
-#include "pure/arena.h"
-#include "pure/revision.h"
+#include "pure/base/arena.h"
+#include "pure/base/revision.h"
 
 #define CONFIG_PART_RULES   "firewall/rules"
 #define CONFIG_PART_OPTIONS "firewall/options"

@@ -5,9 +5,9 @@
 
 #include "atoll/changes/v1/changes.msg.h"
 #include "core/changes/kinds.h"
-#include "pure/array.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 enum { GAPS_MAX = 32, SCOPES_MAX = 100 };
 

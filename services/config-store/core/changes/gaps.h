@@ -7,7 +7,7 @@
 
 #include "core/changes/entry.h"
 #include "core/tree/tree.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 struct config_gaps {
     Atoll__Changes__V1__Gap **items;

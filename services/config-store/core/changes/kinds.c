@@ -4,14 +4,14 @@
 #include <string.h>
 
 #include "core/tree/path.h"
-#include "pure/files.h"
-#include "pure/firewall_file.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
+#include "pure/config/firewall_file.h"
 
 /*
- * The kinds that are not the sections of one file; pure/file_kinds.c has those. The privileges are those of
- * the methods that show the object. visibility.c has the exceptions.
+ * The kinds that are not the sections of one file; pure/config/file_kinds.c has those. The privileges are
+ * those of the methods that show the object. visibility.c has the exceptions.
  */
 static const struct config_change_kind other_kinds[] = {
     {"guest", NULL, "/vms/", "VM.Audit", NULL},

@@ -2,14 +2,14 @@
 #ifndef CONFIG_CORE_CHANGES_KINDS_H
 #define CONFIG_CORE_CHANGES_KINDS_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct config_change_kind {
     const char *name;
     const char *home;       /* the file that defines all such objects; NULL: each has its own */
     const char *acl_path;   /* after a final '/', the object's name follows; "/" stands for itself */
     const char *privileges; /* one of these lets a user read the object */
-    const char *routes;     /* as in pure/file_kinds.h; may be NULL */
+    const char *routes;     /* as in pure/config/file_kinds.h; may be NULL */
 };
 
 /* Takes an object or the name of a kind. The result for an unknown kind is all zero. */

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "core/changes/sheets.h"
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/url.h"
 
 enum { LINE_PARTS_MAX = 10 };
 

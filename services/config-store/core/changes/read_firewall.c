@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "core/changes/sheets.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 struct firewall_reader {
     struct config_sheets *sheets;

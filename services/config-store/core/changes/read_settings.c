@@ -5,10 +5,10 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "core/changes/sheets.h"
-#include "pure/files.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/volid.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/volid.h"
 
 #define NOTIFICATION_SECRETS "priv/notifications.cfg"
 

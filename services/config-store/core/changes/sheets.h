@@ -7,9 +7,9 @@
 
 #include "core/changes/compare.h"
 #include "core/changes/kinds.h"
-#include "pure/acl.h"
-#include "pure/firewall_file.h"
-#include "pure/map.h"
+#include "pure/access/acl.h"
+#include "pure/base/map.h"
+#include "pure/config/firewall_file.h"
 
 /* The key of lines that Atoll does not understand. A mistyped password may be among them. */
 #define CONFIG_OTHER_LINES "other lines"

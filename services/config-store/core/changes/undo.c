@@ -6,9 +6,9 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "core/changes/sheets.h"
-#include "pure/array.h"
-#include "pure/text.h"
-#include "pure/upid.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/base/upid.h"
 
 void config_undo_add(struct config_undo *undo, const char *name, const char *value)
 {

@@ -3,7 +3,7 @@
 #define CONFIG_CORE_CHANGES_UNDO_H
 
 #include "core/changes/visibility.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 /* Everything lives in the arena. */
 struct config_undo {

@@ -5,8 +5,8 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "core/changes/sheets.h"
 #include "core/changes/undo.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 struct guest_undo {
     struct config_undo *undo;

@@ -1,11 +1,11 @@
-/* Plans the call that creates, changes or removes an object. pure/file_kinds.c names its route. */
+/* Plans the call that creates, changes or removes an object. pure/config/file_kinds.c names its route. */
 #include <string.h>
 
 #include "core/changes/sheets.h"
 #include "core/changes/undo.h"
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 /* --- settings as parameters --- */
 

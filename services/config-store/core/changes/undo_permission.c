@@ -4,7 +4,7 @@
 #include "atoll/access/v1/access.atl.h"
 #include "core/changes/sheets.h"
 #include "core/changes/undo.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 struct grant_names {
     struct atl_list users;

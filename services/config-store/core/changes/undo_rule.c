@@ -5,7 +5,7 @@
 #include "atoll/firewall/v1/rules.atl.h"
 #include "core/changes/sheets.h"
 #include "core/changes/undo.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define RULE_METHODS(owner)                                                                                  \
     &atl_rpc_firewall_v1_Rules_Create##owner, &atl_rpc_firewall_v1_Rules_Update##owner,                      \

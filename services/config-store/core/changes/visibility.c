@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "core/changes/kinds.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 const struct config_file *config_changes_guest_file(const struct config_tree *tree, const char *object)
 {

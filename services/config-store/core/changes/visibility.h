@@ -3,7 +3,7 @@
 #define CONFIG_CORE_CHANGES_VISIBILITY_H
 
 #include "core/changes/gaps.h"
-#include "pure/references.h"
+#include "pure/config/references.h"
 
 struct config_viewer {
     struct atl_subject *subject;

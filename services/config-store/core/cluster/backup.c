@@ -5,8 +5,8 @@
 
 #include "core/migrations/migrations.h"
 #include "core/tree/backup_keys.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/stored_format.h"
 
 enum { NAME_MAX_BYTES = 64 };
 

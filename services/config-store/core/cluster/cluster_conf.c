@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/tree/options.h"
-#include "pure/format.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/format.h"
 
 enum { QUOTA_BYTES_GIB = 2, SNAPSHOT_COUNT = 10000 };
 

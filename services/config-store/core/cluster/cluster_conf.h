@@ -6,8 +6,8 @@
 #define CONFIG_CORE_CLUSTER_CLUSTER_CONF_H
 
 #include "core/cluster/corosync_conf.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum {
     CONFIG_ETCD_CLIENT_PORT = 2379,

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
 
 enum { DEPTH_MAX = 3, LINE_MAX_BYTES = 256 };
 

@@ -7,9 +7,9 @@
 #ifndef CONFIG_CORE_CLUSTER_COROSYNC_CONF_H
 #define CONFIG_CORE_CLUSTER_COROSYNC_CONF_H
 
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum {
     CONFIG_LINKS_MAX = 2,

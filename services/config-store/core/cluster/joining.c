@@ -5,11 +5,11 @@
 #include "core/import/document.h"
 #include "core/migrations/migrations.h"
 #include "core/tree/backup_keys.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/exemptions.h"
-#include "pure/firewall_switches.h"
-#include "pure/references.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/config/exemptions.h"
+#include "pure/config/firewall_switches.h"
+#include "pure/config/references.h"
 
 #define TOKENS "priv/token.cfg"
 

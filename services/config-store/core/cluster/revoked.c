@@ -3,7 +3,7 @@
 
 #include "core/events/keys.h"
 #include "core/identity/factors.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define USERS  "user.cfg"
 #define SHADOW "priv/shadow.cfg"

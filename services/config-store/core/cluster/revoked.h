@@ -3,7 +3,7 @@
 #define CONFIG_CORE_CLUSTER_REVOKED_H
 
 #include "core/tree/ops.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* Returns whether the file holds users, or something that they log in with. */
 bool config_holds_credentials(const char *path);

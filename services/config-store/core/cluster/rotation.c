@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static const char *const phases[CONFIG_ROTATION_PHASES] = {[CONFIG_ROTATION_DONE] = "done",
                                                            [CONFIG_ROTATION_SPREAD] = "spread",

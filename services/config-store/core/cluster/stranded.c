@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/tree/options.h"
-#include "pure/files.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
 
 static bool is_member(const struct config_stranded *guest, const char *node)
 {

@@ -5,7 +5,7 @@
 #ifndef CONFIG_CORE_CLUSTER_VOTER_H
 #define CONFIG_CORE_CLUSTER_VOTER_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct config_voter_view {
     bool votes;                  /* corosync.conf gives this node a vote */

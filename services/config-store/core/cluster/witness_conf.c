@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/tree/options.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { LINE_SIZE = 32 };
 

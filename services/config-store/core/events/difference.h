@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_EVENTS_DIFFERENCE_H
 #define CONFIG_CORE_EVENTS_DIFFERENCE_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum config_key_set {
     CONFIG_KEYS_ALL,

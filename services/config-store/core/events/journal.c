@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/json_write.h"
-#include "pure/upid.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/upid.h"
+#include "pure/codec/json_write.h"
 
 enum { EVENT_OVERHEAD_BYTES = 64 }; /* id and name */
 

@@ -5,7 +5,7 @@
 #ifndef CONFIG_CORE_EVENTS_JOURNAL_H
 #define CONFIG_CORE_EVENTS_JOURNAL_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum config_topic { /* in the order of atoll.events.v1.Topics */
                     CONFIG_TOPIC_GUEST,

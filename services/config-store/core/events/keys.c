@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/formats/lines.h"
 
 enum { Z85_GROUP = 5, WORDS_MAX = 5 };
 

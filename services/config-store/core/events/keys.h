@@ -6,9 +6,9 @@
 #ifndef CONFIG_CORE_EVENTS_KEYS_H
 #define CONFIG_CORE_EVENTS_KEYS_H
 
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 #define CONFIG_EVENT_KEYS_FILE "priv/events.cfg"
 

@@ -12,11 +12,11 @@
 #include "core/tree/pool_names.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/fnv.h"
-#include "pure/json_write.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/number.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 
 /* A row as the subscribers know it. It owns its texts. */
 struct known {

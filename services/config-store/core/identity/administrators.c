@@ -5,7 +5,7 @@
 
 #include "core/identity/rights.h"
 #include "core/identity/secrets.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 static bool has_known_login(const char *id, const struct config_login_facts *facts, struct atl_arena *arena)
 {

@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_IDENTITY_ADMINISTRATORS_H
 #define CONFIG_CORE_IDENTITY_ADMINISTRATORS_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* An administrator is a user who can log in and has Permissions.Modify on / and below. */
 enum config_administrators {

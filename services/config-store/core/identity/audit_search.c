@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "atoll/access/v1/audit.msg.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { LIMIT_DEFAULT = 100 };
 

@@ -3,7 +3,7 @@
 #define CONFIG_CORE_IDENTITY_AUDIT_SEARCH_H
 
 #include "atoll/access/v1/audit.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Start with the first two members. */
 struct config_audit_search {

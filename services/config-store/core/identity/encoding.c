@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/base64.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/base64.h"
 
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 

@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_IDENTITY_ENCODING_H
 #define CONFIG_CORE_IDENTITY_ENCODING_H
 
-#include "pure/ticket.h"
+#include "pure/access/ticket.h"
 
 /* Encodes as base64url without padding. */
 char *config_base64url(const void *bytes, size_t size, struct atl_arena *arena);

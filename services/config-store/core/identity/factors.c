@@ -7,11 +7,11 @@
 #include "atoll/access/v1/factors.msg.h"
 #include "core/identity/encoding.h"
 #include "core/identity/totp.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/url.h"
 
 char *config_factors_path(const char *user, struct atl_arena *arena)
 {

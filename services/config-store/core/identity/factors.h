@@ -8,8 +8,8 @@
 #define CONFIG_CORE_IDENTITY_FACTORS_H
 
 #include "atoll/access/v1/factors.pb-c.h"
-#include "pure/buf.h"
-#include "pure/ticket.h"
+#include "pure/access/ticket.h"
+#include "pure/base/buf.h"
 
 #define CONFIG_KEYS_PRESENT  "x"
 #define CONFIG_KEYS_REQUIRED "x!required"

@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "core/tree/path.h"
-#include "pure/files.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
+#include "pure/formats/lines.h"
 
 enum { MEMORY_DEFAULT_MIB = 512, MIB = 1 << 20, COUNT_MAX = 1 << 20 };
 #define AMOUNT_MAX 1e12 /* sums of these cannot overflow */

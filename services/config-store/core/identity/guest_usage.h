@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_IDENTITY_GUEST_USAGE_H
 #define CONFIG_CORE_IDENTITY_GUEST_USAGE_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum config_resource { CONFIG_GUESTS, CONFIG_CORES, CONFIG_MEMORY, CONFIG_DISK, CONFIG_RESOURCES };
 

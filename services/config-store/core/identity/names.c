@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/acl.h"
-#include "pure/lines.h"
+#include "pure/access/acl.h"
+#include "pure/formats/lines.h"
 
 enum { NAME_BYTES_MAX = 128 };
 

@@ -3,7 +3,7 @@
 #ifndef CONFIG_CORE_IDENTITY_NAMES_H
 #define CONFIG_CORE_IDENTITY_NAMES_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /* Returns whether a part between slashes is "." or "..". */
 bool config_name_has_dots(const char *name);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "atoll/access/v1/realms.msg.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 /* Both are sorted by their first member. */
 struct config_nested_group {

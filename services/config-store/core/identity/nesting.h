@@ -3,7 +3,7 @@
 #define CONFIG_CORE_IDENTITY_NESTING_H
 
 #include "atoll/access/v1/realms.pb-c.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Start with {.arena = arena}. It borrows all arguments. */
 struct config_nesting {

@@ -7,8 +7,8 @@
 #include "core/identity/encoding.h"
 #include "core/identity/names.h"
 #include "core/identity/sync.h"
-#include "pure/json_read.h"
-#include "pure/url.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/url.h"
 
 enum { CLOCK_SKEW_S = 60, GROUPS_MAX = 1000 };
 

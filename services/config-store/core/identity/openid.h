@@ -7,7 +7,7 @@
 
 #include "core/identity/realms.h"
 #include "core/identity/signed.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* One login. Nonce and verifier are derived from the state, so no node stores anything. */
 struct config_openid {

@@ -5,8 +5,8 @@
 
 #include "atoll/pool/v1/pool.pb-c.h"
 #include "core/tree/tree.h"
-#include "pure/acl.h"
-#include "pure/collection.h"
+#include "pure/access/acl.h"
+#include "pure/config/collection.h"
 
 #define CONFIG_POOL_LIMITS "pools.cfg"
 /* Each change that was checked against a limit writes this file, so that two nodes cannot both use the rest.

@@ -5,12 +5,12 @@
 
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/sync_jobs.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/format.h"
-#include "pure/lines.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/format.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/stored_format.h"
 
 #define DIRECTORY_SETTINGS                                                                                   \
     "server1 server2 port mode secure verify capath cert certkey sslversion base_dn user_attr bind_dn "      \

@@ -3,7 +3,7 @@
 #define CONFIG_CORE_IDENTITY_REALMS_H
 
 #include "atoll/access/v1/realms.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 #define CONFIG_DOMAINS "domains.cfg"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /*
  * The check of one change runs in the event loop, so its work is bounded. A step examines one rule or group.

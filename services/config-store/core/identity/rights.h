@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_IDENTITY_RIGHTS_H
 #define CONFIG_CORE_IDENTITY_RIGHTS_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /*
  * Returns whether a user is disabled or has expired. Unlike atl_subject_init(), it makes no exception for

@@ -4,8 +4,8 @@
 #ifndef CONFIG_CORE_IDENTITY_SECRETS_H
 #define CONFIG_CORE_IDENTITY_SECRETS_H
 
-#include "pure/arena.h"
-#include "pure/buf.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
 
 /*
  * Returns the value of the line KEY SEPARATOR VALUE, up to the next separator, tab or line end. The result

@@ -5,7 +5,7 @@
 #ifndef CONFIG_CORE_IDENTITY_SIGNED_H
 #define CONFIG_CORE_IDENTITY_SIGNED_H
 
-#include "pure/ticket.h"
+#include "pure/access/ticket.h"
 
 enum { CONFIG_SIGNED_LIFE_S = 600 };
 

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/utf8.h"
+#include "pure/base/buf.h"
+#include "pure/formats/utf8.h"
 
 enum { FINAL_SIGMA = 0x3c2, SIGMA = 0x3c3, MALFORMED = 0x110000 };
 

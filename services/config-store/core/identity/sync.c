@@ -7,11 +7,11 @@
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/names.h"
 #include "core/identity/spelling.h"
-#include "pure/array.h"
-#include "pure/format.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/format.h"
+#include "pure/formats/utf8.h"
 
 enum { CHANGES_SHOWN = 500, EMAIL_MAX = 254, PROPERTY_MAX = 1024 };
 

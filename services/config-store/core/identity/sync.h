@@ -3,7 +3,7 @@
 #define CONFIG_CORE_IDENTITY_SYNC_H
 
 #include "core/identity/realms.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /*
  * Completes the options of a request or job, which may be NULL, with the realm's defaults.

@@ -6,7 +6,7 @@
 
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/encoding.h"
-#include "pure/url.h"
+#include "pure/formats/url.h"
 
 const struct atl_collection config_sync_jobs = {.path = CONFIG_JOBS,
                                                 .table = &atl_msg_access_v1_SyncJob,

@@ -3,8 +3,8 @@
 #define CONFIG_CORE_IDENTITY_SYNC_JOBS_H
 
 #include "atoll/access/v1/realms.pb-c.h"
-#include "pure/calendar.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
+#include "pure/formats/calendar.h"
 
 #define CONFIG_JOBS          "jobs.cfg"
 #define CONFIG_SYNC_JOB_TYPE "realm-sync"

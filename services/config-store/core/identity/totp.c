@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "core/identity/encoding.h"
-#include "pure/codec.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/url.h"
 
 enum { SECRET_BYTES_MIN = 10, PERIOD_S_MIN = 10, PERIOD_S_MAX = 300, DIGITS_MIN = 6, DIGITS_MAX = 8 };
 

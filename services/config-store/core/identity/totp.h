@@ -2,8 +2,8 @@
 #ifndef CONFIG_CORE_IDENTITY_TOTP_H
 #define CONFIG_CORE_IDENTITY_TOTP_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { CONFIG_TOTP_SECRET_SIZE = 20 };
 

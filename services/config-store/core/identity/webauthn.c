@@ -8,9 +8,9 @@
 #include "core/identity/encoding.h"
 #include "core/identity/factors.h"
 #include "core/tree/datacenter.h"
-#include "pure/json_read.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/lines.h"
 
 #define HTTPS "https://"
 

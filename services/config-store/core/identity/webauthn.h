@@ -7,8 +7,8 @@
 
 #include "atoll/access/v1/factors.pb-c.h"
 #include "atoll/access/v1/realms.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* One registration or login. */
 struct config_ceremony {

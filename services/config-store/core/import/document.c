@@ -6,12 +6,12 @@
 
 #include "atoll/access/v1/realms.atl.h"
 #include "core/tree/faults.h"
-#include "pure/array.h"
-#include "pure/codec_text.h"
-#include "pure/files.h"
-#include "pure/fnv.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec_text.h"
+#include "pure/config/files.h"
 
 struct config_doc_kind {
     const char *path;

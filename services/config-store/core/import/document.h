@@ -6,9 +6,9 @@
 #define CONFIG_CORE_IMPORT_DOCUMENT_H
 
 #include "core/tree/tree.h"
-#include "pure/map.h"
-#include "pure/text.h"
-#include "pure/warnings.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
+#include "pure/formats/warnings.h"
 
 /* The limit of the largest file in the tree. A larger document is unreadable and empty. */
 enum { CONFIG_DOC_BYTES_MAX = CONFIG_ACCOUNT_BYTES_MAX };

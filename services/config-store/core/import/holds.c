@@ -3,8 +3,8 @@
 
 #include "atoll/import/v1/pve.msg.h"
 #include "core/import/document.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
+#include "pure/base/buf.h"
+#include "pure/formats/lines.h"
 
 const struct config_switch config_switches[] = {
     {"storage.cfg", "imported", "1"},

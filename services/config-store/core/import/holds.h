@@ -12,7 +12,7 @@
 
 #include "atoll/import/v1/pve.pb-c.h"
 #include "core/tree/tree.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
 
 #define CONFIG_HOLDS_PATH       "import/waiting"
 #define CONFIG_CLUSTER_FIREWALL "firewall/cluster.fw"

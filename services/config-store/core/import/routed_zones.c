@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "core/tree/ops.h"
-#include "pure/acl.h"
-#include "pure/firewall_file.h"
-#include "pure/ip.h"
+#include "pure/access/acl.h"
+#include "pure/config/firewall_file.h"
+#include "pure/formats/ip.h"
 
 /* Returns no networks unless a simple zone had a route to another zone. An id is ZONE-NETWORK-BITS. */
 static struct atl_list list_routed_networks(const struct config_doc *zones, const struct config_doc *subnets)

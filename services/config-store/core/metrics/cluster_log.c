@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "atoll/metrics/v1/metrics.msg.h"
-#include "pure/fnv.h"
-#include "pure/upid.h"
+#include "pure/base/fnv.h"
+#include "pure/base/upid.h"
 
 enum { PRIORITY_ERROR = 3, PRIORITY_WARNING = 4, PRIORITY_INFO = 6 };
 

@@ -11,10 +11,10 @@
 #include "core/metrics/formats.h"
 #include "core/view/warnings.h"
 #include "ha/paths.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/job_state.h"
-#include "pure/replica_record.h"
+#include "pure/base/array.h"
+#include "pure/base/job_state.h"
+#include "pure/codec/codec.h"
+#include "pure/storage/replica_record.h"
 
 enum series {
     QUORATE,

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 void config_history_name(struct atl_buf *out, enum config_kind kind, const char *node, const char *storage,
                          uint32_t vmid)

@@ -9,7 +9,7 @@
 #define CONFIG_CORE_METRICS_HISTORY_H
 
 #include "core/metrics/sample.h"
-#include "pure/contract.h"
+#include "pure/codec/contract.h"
 
 enum { CONFIG_HISTORY_NAME_MAX = 200 };
 

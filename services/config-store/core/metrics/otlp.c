@@ -4,11 +4,11 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/base64.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/utf8.h"
+#include "pure/base/array.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/utf8.h"
 
 /* --- settings --- */
 

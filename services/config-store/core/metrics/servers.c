@@ -6,9 +6,9 @@
 
 #include "atoll/metrics/v1/metrics.msg.h"
 #include "core/metrics/otlp.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/url.h"
 
 enum { MTU_DEFAULT = 1500, UDP_HEADERS_BYTES = 48, BODY_DEFAULT_BYTES = 25000000 };
 enum { OTLP_BODY_DEFAULT_BYTES = 10000000, OTLP_TIMEOUT_DEFAULT_S = 5 };

@@ -3,7 +3,7 @@
 #define CONFIG_CORE_METRICS_SERVERS_H
 
 #include "atoll/metrics/v1/metrics.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 #define CONFIG_SERVERS_FILE "status.cfg"
 enum { CONFIG_SERVERS_MAX = 16 };

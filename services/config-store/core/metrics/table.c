@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 /* The history files have one column for each metric with a `history` name, in this order. */
 static const struct config_metric node_metrics[] = {

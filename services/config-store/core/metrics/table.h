@@ -3,7 +3,7 @@
 #ifndef CONFIG_CORE_METRICS_TABLE_H
 #define CONFIG_CORE_METRICS_TABLE_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum config_kind { CONFIG_KIND_NODE, CONFIG_KIND_GUEST, CONFIG_KIND_STORAGE, CONFIG_KINDS };
 

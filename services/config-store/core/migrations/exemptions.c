@@ -4,9 +4,9 @@
 
 #include "core/import/document.h"
 #include "core/migrations/migrations.h"
-#include "pure/exemptions.h"
-#include "pure/files.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/exemptions.h"
+#include "pure/config/files.h"
 
 enum { ZONE_NAME_MAX = 16 };
 

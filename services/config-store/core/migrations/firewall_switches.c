@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "core/migrations/migrations.h"
-#include "pure/firewall_switches.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/firewall_switches.h"
 
 static void keep_switches(const struct config_tree *tree, const struct config_file *file,
                           bool has_cluster_switch, struct config_ops *ops)

@@ -6,11 +6,11 @@
 
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/migrations/migrations.h"
-#include "pure/guest_identity.h"
-#include "pure/owner.h"
-#include "pure/pack.h"
-#include "pure/seats.h"
-#include "pure/text.h"
+#include "pure/access/owner.h"
+#include "pure/access/seats.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/codec/pack.h"
 
 enum { MEMBER_READY_PHASE = 1 };
 

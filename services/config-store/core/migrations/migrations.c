@@ -2,7 +2,7 @@
 #include "core/migrations/migrations.h"
 
 #include "core/tree/guest_identities.h"
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 
 #define BEGUN_FILE ".state/migrating"
 

@@ -1,5 +1,5 @@
 /*
- * Converts the tree to a newer stored format (pure/stored_format.h). Pure.
+ * Converts the tree to a newer stored format (pure/formats/stored_format.h). Pure.
  *
  * This folder is the only code that knows earlier forms of the tree. A migration returns the changes that the
  * tree still lacks, so it can be interrupted and repeated. Services keep running between its transactions, so

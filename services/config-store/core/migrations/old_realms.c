@@ -5,8 +5,8 @@
 
 #include "core/identity/realms.h"
 #include "core/migrations/migrations.h"
-#include "pure/acl.h"
-#include "pure/stored_format.h"
+#include "pure/access/acl.h"
+#include "pure/formats/stored_format.h"
 
 /* Reads the entry as a login does, so that a faulty line has the same meaning. NULL: it is no directory. */
 static const Atoll__Access__V1__Realm *read_directory_entry(const struct config_entry *entry)

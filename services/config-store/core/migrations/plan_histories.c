@@ -1,8 +1,8 @@
 /* Begins the history of each recovery plan of release 0.2, which kept only its present members. */
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "core/migrations/migrations.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 #define PLAN_STATES ".state/recovery/"
 

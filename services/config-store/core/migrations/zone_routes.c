@@ -1,7 +1,7 @@
 /* Writes a forward rule for the zones that the nodes routed to each other before format 6. */
 #include "core/import/routed_zones.h"
 #include "core/migrations/migrations.h"
-#include "pure/firewall_file.h"
+#include "pure/config/firewall_file.h"
 
 void config_migrate_zone_routes(const struct config_tree *tree, struct config_ops *ops)
 {

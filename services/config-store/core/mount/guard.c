@@ -10,9 +10,9 @@
 #include "core/import/holds.h"
 #include "core/tree/lock.h"
 #include "ha/paths.h"
-#include "pure/codec.h"
-#include "pure/files.h"
-#include "pure/import_lock.h"
+#include "pure/codec/codec.h"
+#include "pure/config/files.h"
+#include "pure/guest/import_lock.h"
 
 static const void *read_record(const struct config_tree *tree, const struct atl_message *table,
                                const char *path, struct atl_arena *arena)

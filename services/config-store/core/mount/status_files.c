@@ -5,9 +5,9 @@
 
 #include "atoll/metrics/v1/metrics.atl.h"
 #include "core/metrics/cluster_log.h"
-#include "pure/codec.h"
-#include "pure/fnv.h"
-#include "pure/json_write.h"
+#include "pure/base/fnv.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 
 enum { LOG_ENTRIES = 50 };
 

@@ -4,7 +4,7 @@
 
 #include "core/tree/tree.h"
 #include "core/view/status.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 struct config_mount_member {
     const char *name;

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum { WORD_BYTES_MAX = 255 };
 

@@ -3,7 +3,7 @@
 #define CONFIG_CORE_TREE_AUTHOR_H
 
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Each text may be NULL. */
 struct config_author {

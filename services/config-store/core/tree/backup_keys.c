@@ -1,9 +1,9 @@
 /* Keeps the keys of backups; see backup_keys.h. */
 #include "core/tree/backup_keys.h"
 
-#include "pure/array.h"
-#include "pure/digest.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/digest.h"
 
 #define KEYS    "priv/storage/"
 #define KEYRING "priv/storage/keys/"

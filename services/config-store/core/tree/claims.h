@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_TREE_CLAIMS_H
 #define CONFIG_CORE_TREE_CLAIMS_H
 
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* Has a mark for each id that has left /etc/pve and still has its claims. */
 #define CONFIG_UNLINKED_FOLDER ".state/unlinked/"

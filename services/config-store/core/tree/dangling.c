@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/check.msg.h"
-#include "pure/array.h"
-#include "pure/files.h"
-#include "pure/map.h"
-#include "pure/number.h"
-#include "pure/references.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
+#include "pure/config/references.h"
 
 enum { PAGE_FILES = 200, PAGE_ENTRIES_MAX = 1000 };
 

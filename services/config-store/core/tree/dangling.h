@@ -4,7 +4,7 @@
 
 #include "atoll/cluster/v1/check.pb-c.h"
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* Reads the next page of files. The reply lives in the arena, and borrows nothing from the tree. */
 Atoll__Cluster__V1__ListDanglingReply *config_list_dangling(

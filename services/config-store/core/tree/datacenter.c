@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.msg.h"
-#include "pure/cluster_options.h"
-#include "pure/digest.h"
-#include "pure/lines.h"
-#include "pure/tags.h"
+#include "pure/config/cluster_options.h"
+#include "pure/formats/digest.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/tags.h"
 
 static const struct atl_message *const table = &atl_msg_cluster_v1_Datacenter;
 

@@ -3,9 +3,9 @@
 #define CONFIG_CORE_TREE_DATACENTER_H
 
 #include "atoll/cluster/v1/options.pb-c.h"
-#include "pure/buf.h"
-#include "pure/codec.h"
-#include "pure/error.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
+#include "pure/codec/codec.h"
 
 /* Parses the file and skips unreadable lines. text may be "". */
 Atoll__Cluster__V1__Datacenter *config_datacenter_read(const char *text, size_t size,

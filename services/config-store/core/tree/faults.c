@@ -8,9 +8,9 @@
 #include "core/identity/pool_limits.h"
 #include "core/identity/realms.h"
 #include "core/tree/pool_names.h"
-#include "pure/array.h"
-#include "pure/files.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
 
 enum { PER_FILE = 8 };
 

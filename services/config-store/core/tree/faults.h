@@ -3,8 +3,8 @@
 #define CONFIG_CORE_TREE_FAULTS_H
 
 #include "core/tree/tree.h"
-#include "pure/acl.h"
-#include "pure/warnings.h"
+#include "pure/access/acl.h"
+#include "pure/formats/warnings.h"
 
 enum {
     CONFIG_FAULTS_LISTED = 30,   /* lines of one list */

@@ -1,8 +1,8 @@
 /* The preview of a removal from the tree; see foreseen.h. */
 #include "core/tree/foreseen.h"
 
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 struct atl_guest_owners config_tree_read_owners(const struct config_tree *tree, struct atl_arena *arena)
 {

@@ -3,8 +3,8 @@
 #define CONFIG_CORE_TREE_FORESEEN_H
 
 #include "core/tree/removed.h"
-#include "pure/guest_owner.h"
-#include "pure/preview.h"
+#include "pure/codec/preview.h"
+#include "pure/guest/guest_owner.h"
 
 /* The results live in the arena. */
 struct atl_guest_owners config_tree_read_owners(const struct config_tree *tree, struct atl_arena *arena);

@@ -5,10 +5,10 @@
 
 #include "core/tree/author.h"
 #include "core/tree/ops.h"
-#include "pure/array.h"
-#include "pure/guest_identity.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/lines.h"
 
 struct identity_search {
     const struct config_tree *tree;

@@ -1,9 +1,9 @@
-/* Keeps the identities (pure/guest_identity.h) in the files that a transaction writes. Pure. */
+/* Keeps the identities (pure/codec/guest_identity.h) in the files that a transaction writes. Pure. */
 #ifndef CONFIG_CORE_TREE_GUEST_IDENTITIES_H
 #define CONFIG_CORE_TREE_GUEST_IDENTITIES_H
 
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct config_identity_source {
     const struct config_tree *tree;

@@ -6,7 +6,7 @@
 #include "atoll/ha/v1/state.atl.h"
 #include "atoll/ha/v1/state.pb-c.h"
 #include "ha/paths.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 struct guard_op {
     const struct config_tree *tree;

@@ -6,7 +6,7 @@
 #define CONFIG_CORE_TREE_HA_GUARD_H
 
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct config_ha_guarded {
     struct config_compare *compares; /* the transaction's compares, then the added ones; in the arena */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "atoll/store/v1/store.msg.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { TTL_MAX_MS = 3600 * 1000 };
 

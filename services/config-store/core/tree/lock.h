@@ -5,7 +5,7 @@
 #define CONFIG_CORE_TREE_LOCK_H
 
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 enum { CONFIG_LOCK_NAME_MAX = 96, CONFIG_LOCK_OWNER_MAX = 120 };
 #define CONFIG_LOCK_FOLDER ".state/lock/"

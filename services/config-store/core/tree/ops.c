@@ -1,7 +1,7 @@
 /* Collects changes, and divides them into transactions. */
 #include "core/tree/ops.h"
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 void config_ops_put(struct config_ops *ops, const char *path, const void *bytes, size_t size)
 {

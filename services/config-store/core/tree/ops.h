@@ -3,7 +3,7 @@
 #define CONFIG_CORE_TREE_OPS_H
 
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct config_ops {
     struct atl_arena *arena; /* holds the list, and copies of its paths and contents */

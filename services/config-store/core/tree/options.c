@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/tree/datacenter.h"
-#include "pure/retired.h"
+#include "pure/access/retired.h"
 
 enum { NEXT_LOWER = 100, NEXT_UPPER = 1000000 };
 

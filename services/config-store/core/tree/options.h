@@ -3,7 +3,7 @@
 #define CONFIG_CORE_TREE_OPTIONS_H
 
 #include "core/tree/tree.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /*
  * Returns the lowest free guest id in the range of datacenter.cfg ("next-id: lower=100,upper=1000000"). If

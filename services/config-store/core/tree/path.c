@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/file_kinds.h"
+#include "pure/base/array.h"
+#include "pure/config/file_kinds.h"
 
 static bool part_valid(const char *part, size_t length)
 {
@@ -113,9 +113,9 @@ struct rights {
 };
 
 /*
- * `write` has the folders, and the files without a row in pure/file_kinds.c; the rows name their own writers.
- * Agents write locks (.state/lock/) only through Lock, Unlock and RenewLock. The gateway has no row and thus
- * no access.
+ * `write` has the folders, and the files without a row in pure/config/file_kinds.c; the rows name their own
+ * writers. Agents write locks (.state/lock/) only through Lock, Unlock and RenewLock. The gateway has no row
+ * and thus no access.
  */
 static const struct rights table[] = {
     {"backup-agent", {""}, {"priv/"}, {".state/replica/", ".state/backup/"}},

@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_TREE_PATH_H
 #define CONFIG_CORE_TREE_PATH_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum {
     CONFIG_PATH_MAX = 1024,

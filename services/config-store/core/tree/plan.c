@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 /* The file at a path before and after the transaction. */
 struct touched {

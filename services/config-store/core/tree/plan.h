@@ -6,7 +6,7 @@
 #define CONFIG_CORE_TREE_PLAN_H
 
 #include "core/tree/tree.h"
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 struct config_plan_compare {
     const char *path;

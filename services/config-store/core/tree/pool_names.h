@@ -3,7 +3,7 @@
 #define CONFIG_CORE_TREE_POOL_NAMES_H
 
 #include "core/tree/tree.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 #define CONFIG_POOL_NAMES "pool-names.cfg"
 

@@ -3,12 +3,12 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/files.h"
-#include "pure/firewall_file.h"
-#include "pure/map.h"
-#include "pure/seats.h"
-#include "pure/text.h"
+#include "pure/access/seats.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
+#include "pure/config/files.h"
+#include "pure/config/firewall_file.h"
 
 #define USERS    "user.cfg"
 #define STORAGES "/storage/"

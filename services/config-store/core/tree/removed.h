@@ -6,8 +6,8 @@
 #define CONFIG_CORE_TREE_REMOVED_H
 
 #include "core/tree/tree.h"
-#include "pure/acl.h"
-#include "pure/references.h"
+#include "pure/access/acl.h"
+#include "pure/config/references.h"
 
 struct config_removal {
     const struct config_tree *tree; /* before the transaction */

@@ -5,7 +5,7 @@
 #ifndef CONFIG_CORE_TREE_REPLY_CACHE_H
 #define CONFIG_CORE_TREE_REPLY_CACHE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum {
     CONFIG_REPLY_CACHE_ID_SIZE = 16,

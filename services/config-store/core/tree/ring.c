@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 void config_ring_init(struct config_ring *ring, uint64_t number)
 {

@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_TREE_RING_H
 #define CONFIG_CORE_TREE_RING_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 enum { CONFIG_RING_MAX = 65536 };
 

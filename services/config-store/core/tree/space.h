@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_TREE_SPACE_H
 #define CONFIG_CORE_TREE_SPACE_H
 
-#include "pure/base.h"
+#include "pure/base/base.h"
 
 struct config_space_member {
     bool answered;

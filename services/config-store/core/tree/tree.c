@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/guest_identity.h"
+#include "pure/base/array.h"
+#include "pure/codec/guest_identity.h"
 
 /* --- files
  * -------------------------------------------------------------------------------------------------- */

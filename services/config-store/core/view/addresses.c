@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { MAC_LENGTH = 17 };
 

@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_VIEW_ADDRESSES_H
 #define CONFIG_CORE_VIEW_ADDRESSES_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /*
  * Appends the addresses of the lines netN and ipconfigN, separated by commas and without prefix lengths.

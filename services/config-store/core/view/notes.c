@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/cluster.msg.h"
-#include "pure/letters.h"
+#include "pure/formats/letters.h"
 
 enum { BEFORE_BYTES = 40, EXCERPT_BYTES = 160 };
 

@@ -9,11 +9,11 @@
 #include "core/tree/options.h"
 #include "core/view/addresses.h"
 #include "core/view/status_internal.h"
-#include "pure/array.h"
-#include "pure/guest_comments.h"
-#include "pure/guest_identity.h"
-#include "pure/letters.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_comments.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/letters.h"
 
 struct config_status *config_status_new(void)
 {

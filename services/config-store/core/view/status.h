@@ -11,8 +11,8 @@
 #include "core/metrics/figures.h"
 #include "core/tree/path.h"
 #include "core/tree/tree.h"
-#include "pure/acl.h"
-#include "pure/guest_owner.h"
+#include "pure/access/acl.h"
+#include "pure/guest/guest_owner.h"
 
 enum { CONFIG_STATUS_NODES_MAX = 64, CONFIG_TASKS_MAX = 1000, CONFIG_NAME_SIZE = 64 };
 #define CONFIG_STATUS_STALE (30 * ATL_SECOND)

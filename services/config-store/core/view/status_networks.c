@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "core/view/status_internal.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { NETWORKS_MAX = 4096 }; /* for each node */
 

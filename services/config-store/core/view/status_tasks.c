@@ -4,8 +4,8 @@
 
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "core/view/status_internal.h"
-#include "pure/array.h"
-#include "pure/upid.h"
+#include "pure/base/array.h"
+#include "pure/base/upid.h"
 
 enum { UPID_PARTS = 9, UPID_MAX = 512 };
 

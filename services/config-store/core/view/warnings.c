@@ -2,8 +2,8 @@
 #include "core/view/warnings.h"
 
 #include "atoll/cluster/v1/warnings.msg.h"
-#include "pure/codec.h"
-#include "pure/warning_files.h"
+#include "pure/codec/codec.h"
+#include "pure/config/warning_files.h"
 
 Atoll__Cluster__V1__WarningList *config_warnings_collect(const struct config_tree *tree,
                                                          const struct config_status *status,

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "atoll/fleet/v1/fleet.atl.h"
-#include "pure/collection.h"
-#include "pure/owner.h"
+#include "pure/access/owner.h"
+#include "pure/config/collection.h"
 
 /* Lists the owners that fleet-agent reads from the text. A faulty section has none. */
 static struct atl_list list_owners(const char *text, size_t size, struct atl_arena *arena)

@@ -3,8 +3,8 @@
 #define CONFIG_CORE_WORKERS_RIGHTS_H
 
 #include "atoll/store/v1/workers.pb-c.h"
-#include "pure/acl.h"
-#include "pure/workers.h"
+#include "pure/access/acl.h"
+#include "pure/codec/workers.h"
 
 #define CONFIG_FLEETS "fleets.cfg"
 

@@ -3,8 +3,8 @@
 #define CONFIG_IDENTITY_AUTH_HELPER_HELPER_H
 
 #include "atoll/access/v1/realms.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 struct config_auth_job {
     const Atoll__Access__V1__HelperRequest *request;

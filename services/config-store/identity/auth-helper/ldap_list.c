@@ -8,11 +8,11 @@
 #include "core/identity/sync.h"
 #include "identity/auth-helper/ldap_session.h"
 #include "io/loop.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/utf8.h"
 
 enum { PAGE_TIMEOUT_S = 30, VALUE_BYTES_MAX = 1024 };
 enum {

@@ -14,8 +14,8 @@
 #include "atoll/access/v1/realms.msg.h"
 #include "identity/auth-helper/helper.h"
 #include "io/fs.h"
-#include "pure/codec.h"
-#include "pure/pack.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 
 enum { REQUEST_BYTES_MAX = 1 << 18 };
 

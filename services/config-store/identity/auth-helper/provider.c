@@ -6,10 +6,10 @@
 #include "core/identity/openid.h"
 #include "http/client.h"
 #include "identity/auth-helper/helper.h"
-#include "pure/base64.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/url.h"
 
 #define REQUEST_TIMEOUT (6 * ATL_SECOND)
 

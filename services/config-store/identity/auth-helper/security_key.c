@@ -10,7 +10,7 @@
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/encoding.h"
 #include "identity/auth-helper/helper.h"
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 enum { USER_PRESENT = 1, CREDENTIAL_BYTES_MAX = 1023, CBOR_BYTES_MAX = 2048, CBOR_ITEMS_MAX = 32 };
 /* Offsets in the authenticator data. */

@@ -4,8 +4,8 @@
 
 #include "core/identity/encoding.h"
 #include "identity/auth-helper/helper.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 enum { KEYS_MAX = 32 };
 

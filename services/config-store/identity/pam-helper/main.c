@@ -21,7 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { RIGHT = 0, WRONG = 1, FAILED = 2, NO_RIGHTS = 3, REFUSED = 4, INPUT_MAX = 512, USER_MAX = 64 };
 

@@ -15,7 +15,7 @@
 
 #include "io/fs.h"
 #include "metrics/rrd/helper.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 enum { BATCH_MAX_BYTES = 256 << 20, WRITER_NICE = 10 };
 

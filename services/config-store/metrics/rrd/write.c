@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "metrics/rrd/helper.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum {
     RESERVE_MIB = 256, /* no file is created on a disk with less free space */

@@ -22,8 +22,8 @@
 #include "core/metrics/otlp.h"
 #include "http/client.h"
 #include "io/fs.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum { INPUT_MAX_BYTES = 256 << 20, UDP_MAX_BYTES = 65000, ANSWER_MAX_BYTES = 65536 };
 

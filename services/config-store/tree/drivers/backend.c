@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static const struct config_backend_driver *const backends[] = {&config_backend_sqlite};
 

@@ -8,7 +8,7 @@
 #ifndef CONFIG_TREE_DRIVERS_BACKEND_H
 #define CONFIG_TREE_DRIVERS_BACKEND_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 enum { CONFIG_REQUEST_ID_SIZE = 16 };
 

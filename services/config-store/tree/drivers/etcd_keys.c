@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 void config_etcd_prefix(uint64_t epoch, char ret_prefix[CONFIG_ETCD_PREFIX_MAX])
 {

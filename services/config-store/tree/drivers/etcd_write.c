@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "tree/drivers/etcd_internal.h"
 
 #define AGAIN     (20 * ATL_MS)

@@ -10,7 +10,7 @@
 
 #include "io/fs.h"
 #include "io/random.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { TAG_SIZE = 16, MARK_SIZE = 4 };
 static const uint8_t mark[MARK_SIZE] = {'A', 'T', 'L', 1};

@@ -8,8 +8,8 @@
 #ifndef CONFIG_TREE_DRIVERS_SEAL_H
 #define CONFIG_TREE_DRIVERS_SEAL_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum {
     CONFIG_SEAL_KEY_SIZE = 32,

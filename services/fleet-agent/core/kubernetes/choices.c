@@ -3,7 +3,7 @@
 
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "core/kubernetes/kubernetes.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 enum { MINOR_MAX = 99 };
 

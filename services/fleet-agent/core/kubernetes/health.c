@@ -1,8 +1,8 @@
 /* Reads what a control node reports, and decides which node is dead. */
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "core/kubernetes/kubernetes.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { KIND, NAME, STATE, VERSION, ADDRESS, ZONE, COLUMNS };
 enum { WORD_MAX = 63, LINES_MAX = 5000 };

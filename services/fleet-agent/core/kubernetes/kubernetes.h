@@ -4,8 +4,8 @@
 
 #include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/qemu/v1/qemu.pb-c.h"
-#include "pure/codec.h"
-#include "pure/ip.h"
+#include "pure/codec/codec.h"
+#include "pure/formats/ip.h"
 
 /* --- health.c --- */
 

@@ -1,6 +1,6 @@
 /* The texts that go into a node, and those that come from it. */
 #include "core/kubernetes/kubernetes.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 void fleet_kube_add_variable(struct atl_buf *script, const char *name, const char *value)
 {

@@ -6,9 +6,9 @@
 
 #include "core/machines/vmx.h"
 #include "core/plan.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 #define CLONE_IT "clone it with vmkfstools -i, or export the machine as OVF"
 

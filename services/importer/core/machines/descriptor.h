@@ -5,8 +5,8 @@
 #ifndef IMPORTER_CORE_MACHINES_DESCRIPTOR_H
 #define IMPORTER_CORE_MACHINES_DESCRIPTOR_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { IMPORTER_DESCRIPTOR_MAX = 64 << 10 };
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { FOLDER_DEPTH_MAX = 32 };
 

@@ -3,7 +3,7 @@
 #define IMPORTER_CORE_MACHINES_SOAP_H
 
 #include "import/format/xml.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 struct importer_soap_call {
     const char *method;

@@ -6,9 +6,9 @@
 #include <strings.h>
 
 #include "core/import/names.h"
-#include "pure/array.h"
-#include "pure/lines.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/formats/lines.h"
 
 enum { CONTROLLERS = 4, SERIAL_PORTS = 32, OTHER_DEVICES = 64, DEFAULT_MEMORY_MIB = 32 };
 

@@ -7,9 +7,9 @@
 #include "core/identity/factors.h"
 #include "core/migrations/old_realms.h"
 #include "core/pve/planner.h"
-#include "pure/lines.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/storage_map.h"
 
 #define USERS "user.cfg"
 

@@ -2,10 +2,10 @@
 #include <strings.h>
 
 #include "core/pve/planner.h"
-#include "pure/fnv.h"
-#include "pure/format.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/format.h"
+#include "pure/formats/lines.h"
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, USER, PROGRAM, FIELDS };
 

@@ -1,14 +1,14 @@
 /* Exempts the imported guests whose traffic the separation of tenants would cut. */
-#include "pure/exemptions.h"
+#include "pure/config/exemptions.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/pve/planner.h"
 #include "core/tree/ops.h"
-#include "pure/digest.h"
-#include "pure/files.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/files.h"
+#include "pure/formats/digest.h"
 
 /* A guest from Proxmox VE has no identity yet. It gets one from its file, so that each plan names the same.
  */

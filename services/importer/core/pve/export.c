@@ -3,13 +3,13 @@
 #include "core/identity/factors.h"
 #include "core/import/document.h"
 #include "core/pve/planner.h"
-#include "pure/firewall_switches.h"
-#include "pure/guest_identity.h"
-#include "pure/json_write.h"
-#include "pure/mount_paths.h"
-#include "pure/pve_limits.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/codec/json_write.h"
+#include "pure/config/firewall_switches.h"
+#include "pure/formats/stored_format.h"
+#include "pure/guest/mount_paths.h"
+#include "pure/storage/pve_limits.h"
 
 struct export_op {
     struct importer_source *files;

@@ -2,9 +2,9 @@
 #include <strings.h>
 
 #include "core/pve/planner.h"
-#include "pure/hardware.h"
-#include "pure/pve_limits.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/guest/hardware.h"
+#include "pure/storage/pve_limits.h"
 
 /* Proxmox VE has only one kind of hardware, and no setting for it. So a file names only the other kinds. */
 static void name_other_value(struct config_entry *section, const char *key, const char *usual,

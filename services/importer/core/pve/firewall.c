@@ -5,8 +5,8 @@
 #include "core/import/routed_zones.h"
 #include "core/migrations/migrations.h"
 #include "core/pve/planner.h"
-#include "pure/firewall_switches.h"
-#include "pure/pve_limits.h"
+#include "pure/config/firewall_switches.h"
+#include "pure/storage/pve_limits.h"
 
 #define IS_ON_HERE "the firewall of this cluster is on, and rules for the old hosts could lock you out"
 

@@ -2,10 +2,10 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/pve/planner.h"
-#include "pure/array.h"
-#include "pure/hardware.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/guest/hardware.h"
+#include "pure/storage/storage_map.h"
 
 #define VOLUME_KEYS "* file volume"
 

@@ -3,12 +3,12 @@
 
 #include "core/pve/planner.h"
 #include "core/tree/claims.h"
-#include "pure/firewall_path.h"
-#include "pure/guest_identity.h"
-#include "pure/import_lock.h"
-#include "pure/lines.h"
-#include "pure/retired.h"
-#include "pure/text.h"
+#include "pure/access/retired.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/firewall_path.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/import_lock.h"
 
 /* Lists the UUID and the MAC addresses, which stay with a guest through its life. */
 static struct atl_list list_marks(const struct config_entry *settings)

@@ -2,8 +2,8 @@
 #include <strings.h>
 
 #include "core/pve/planner.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 static const char *uuid_of(const struct config_doc *doc, struct atl_arena *arena)
 {

@@ -8,8 +8,8 @@
 #include "atoll/start/v1/check.pb-c.h"
 #include "core/import/holds.h"
 #include "core/pve/source.h"
-#include "pure/acl.h"
-#include "pure/codec.h"
+#include "pure/access/acl.h"
+#include "pure/codec/codec.h"
 
 #define IMPORTER_MOVE_NOTES ".state/import/"
 

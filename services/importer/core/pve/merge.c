@@ -1,9 +1,9 @@
 /* Adds the entries of the source to a file of this cluster. An entry that is already active here stays. */
 #include "core/pve/planner.h"
-#include "pure/lines.h"
-#include "pure/mount_paths.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/guest/mount_paths.h"
 
 #define OURS_STAYS "differs from the one in this cluster, which stays"
 

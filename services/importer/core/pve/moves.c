@@ -1,11 +1,11 @@
 /* Decides how each guest of a running cluster moves, and finds what would stop it from starting here. */
 #include "atoll/import/v1/pve.atl.h"
 #include "core/pve/planner.h"
-#include "pure/import_lock.h"
-#include "pure/number.h"
-#include "pure/pve_limits.h"
-#include "pure/storage_types.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/guest/import_lock.h"
+#include "pure/storage/pve_limits.h"
+#include "pure/storage/storage_types.h"
 
 const struct importer_move *importer_moves(const struct importer_import *import, size_t *ret_count)
 {

@@ -2,7 +2,7 @@
 #include <fnmatch.h>
 
 #include "core/pve/planner.h"
-#include "pure/mount_paths.h"
+#include "pure/guest/mount_paths.h"
 
 #define CPU_MODELS "virtual-guest/cpu-models.conf"
 

@@ -3,9 +3,9 @@
 
 #include <fnmatch.h>
 
-#include "pure/lines.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/storage_map.h"
 
 const char *importer_part_of(const char *path)
 {

@@ -177,7 +177,7 @@ void importer_settings(struct importer_import *import);
 void importer_sdn(struct importer_import *import);
 void importer_firewall(struct importer_import *import);
 void importer_adapt_guest(struct importer_import *import, struct importer_guest *guest);
-/* Records the exemptions that keep the VLANs of the new guests working; see pure/exemptions.h. */
+/* Records the exemptions that keep the VLANs of the new guests working; see pure/config/exemptions.h. */
 void importer_exempt_guests(struct importer_import *import);
 void importer_plan_moves(struct importer_import *import);
 void importer_storages(struct importer_import *import);

@@ -1,7 +1,7 @@
 /* Ends the wait of imported objects: a confirmation activates them, and a cancellation removes them. */
 #include "core/import/document.h"
 #include "core/pve/import.h"
-#include "pure/import_lock.h"
+#include "pure/guest/import_lock.h"
 
 struct release_op {
     struct config_tree *tree;

@@ -6,9 +6,9 @@
 
 #include "core/identity/encoding.h"
 #include "core/import/document.h"
-#include "pure/acl.h"
-#include "pure/guest_identity.h"
-#include "pure/url.h"
+#include "pure/access/acl.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/formats/url.h"
 
 json_object *importer_remote_get(struct importer_remote *remote, const char *format, ...)
 {

@@ -4,8 +4,8 @@
 
 #include "atoll/import/v1/pve.pb-c.h"
 #include "core/pve/source.h"
-#include "pure/buf.h"
-#include "pure/json_read.h"
+#include "pure/base/buf.h"
+#include "pure/formats/json_read.h"
 
 /* A reader of the source's API. After the first error, the functions do nothing. */
 struct importer_remote {

@@ -4,7 +4,7 @@
 #include "core/identity/encoding.h"
 #include "core/import/document.h"
 #include "core/pve/remote.h"
-#include "pure/url.h"
+#include "pure/formats/url.h"
 
 typedef void row_fn(const struct importer_remote *remote, json_object *row, struct atl_buf *out);
 

@@ -4,8 +4,8 @@
 
 #include "atoll/import/v1/pve.msg.h"
 #include "core/pve/planner.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { NOTES_MAX = 250000 }; /* of one level */
 

@@ -1,9 +1,9 @@
 /* Imports the SDN configuration as pending changes. Its gateways and DHCP would collide with the source's. */
 
 #include "core/pve/planner.h"
-#include "pure/format.h"
-#include "pure/ip.h"
-#include "pure/json_read.h"
+#include "pure/formats/format.h"
+#include "pure/formats/ip.h"
+#include "pure/formats/json_read.h"
 
 /* Moves the secret of an IPAM or DNS server from its entry to a file below priv/, where Atoll keeps it. */
 static void move_secret(struct importer_import *import, struct config_entry *entry, const char *kind,

@@ -6,12 +6,12 @@
 #include "core/identity/factors.h"
 #include "core/identity/totp.h"
 #include "core/pve/planner.h"
-#include "pure/base64.h"
-#include "pure/json_read.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/base64.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/url.h"
 
 static bool is_totp_uri(const char *uri)
 {

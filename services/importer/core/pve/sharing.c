@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "core/pve/planner.h"
-#include "pure/retired.h"
-#include "pure/text.h"
+#include "pure/access/retired.h"
+#include "pure/base/text.h"
 
 struct sides {
     struct importer_import *import;

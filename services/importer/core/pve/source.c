@@ -2,7 +2,7 @@
 #include "core/pve/source.h"
 
 #include "core/import/document.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 const char *importer_source_plain_path(const char *path)
 {

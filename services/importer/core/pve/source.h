@@ -3,9 +3,9 @@
 #define IMPORTER_CORE_PVE_SOURCE_H
 
 #include "core/import/files.h"
-#include "pure/acl.h"
-#include "pure/error.h"
-#include "pure/map.h"
+#include "pure/access/acl.h"
+#include "pure/base/error.h"
+#include "pure/base/map.h"
 
 enum { IMPORTER_SOURCE_FILES_MAX = 200000 };
 

@@ -2,10 +2,10 @@
  * Imports storages and their secrets. A storage is identified by its location, because its disks stay there.
  */
 #include "core/pve/planner.h"
-#include "pure/digest.h"
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/storage_types.h"
+#include "pure/base/fnv.h"
+#include "pure/formats/digest.h"
+#include "pure/formats/lines.h"
+#include "pure/storage/storage_types.h"
 
 #define FILE_NAME "storage.cfg"
 

@@ -1,9 +1,9 @@
 /* Chooses the addresses between which an acceptance test sends full-sized frames; see proof.h. */
 #include "core/proof/proof.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/ip.h"
-#include "pure/map.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
+#include "pure/formats/ip.h"
 
 static size_t count_addresses(const struct node_proof_host *host)
 {

@@ -5,9 +5,9 @@
 
 #include "atoll/cluster/v1/proof.msg.h"
 #include "core/proof/proof.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 #define GIB        (INT64_C(1) << 30)
 #define FULL_SHARE 0.95

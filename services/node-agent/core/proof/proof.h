@@ -5,8 +5,8 @@
 #include "atoll/cluster/v1/cluster.pb-c.h"
 #include "atoll/cluster/v1/proof.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /* --- plan.c --- */
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/proof/proof.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 /* The scripts repeat these numbers. */
 enum { KNOWN_MIB = 8, SUM_LENGTH = 17, ROUND_MIB = 16, SMALL_WRITES = 32 };

@@ -3,10 +3,10 @@
 
 #include "atoll/cluster/v1/proof.msg.h"
 #include "core/proof/proof.h"
-#include "pure/array.h"
-#include "pure/map.h"
-#include "pure/pack.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
+#include "pure/codec/pack.h"
 
 /* The texts name nothing of the cluster, so a shared result can keep them. The page has them in its area
  * `proof`. */

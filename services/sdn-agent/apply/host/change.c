@@ -10,9 +10,9 @@
 #include "io/lock.h"
 #include "io/log.h"
 #include "io/wait.h"
-#include "pure/network_change.h"
+#include "pure/config/network_change.h"
 
-/* In RUN/network-apply, besides those of pure/network_change.h. */
+/* In RUN/network-apply, besides those of pure/config/network_change.h. */
 #define ORDER_FILE     "order"
 #define CONNECTED_FILE "connected"
 

@@ -10,8 +10,8 @@
 #include "core/host/ifupdown2.h"
 #include "io/fs.h"
 #include "io/process.h"
-#include "pure/foreign.h"
-#include "pure/lines.h"
+#include "pure/base/foreign.h"
+#include "pure/formats/lines.h"
 
 #define RESET_TIMEOUT   (30 * ATL_SECOND)
 #define COMMAND_TIMEOUT (240 * ATL_SECOND) /* dhclient gives up after one minute, for each interface */

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 enum { SOURCES_DEPTH = 3, SOURCED_FILES_MAX = 256 };
 

@@ -10,7 +10,7 @@
 #include "atoll/network/v1/network.msg.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/pack.h"
+#include "pure/codec/pack.h"
 
 #define STATUS_FILE "status"
 enum { MARK_MAX = 128, STATUS_MAX = 4096 };

@@ -8,7 +8,7 @@
 #include "core/host/edit.h"
 #include "core/host/uplink.h"
 #include "io/fs.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 /* In STATE/network-apply: the hashes of the staged text and of the live text that it was made from. */
 #define ORIGIN_FILE  "staged-from"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 enum { HTTP_OK = 200, HTTP_REDIRECT = 300, HTTP_FORBIDDEN = 403, HTTP_NOT_FOUND = 404 };
 

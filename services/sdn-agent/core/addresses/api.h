@@ -6,8 +6,8 @@
 #define SDN_CORE_ADDRESSES_API_H
 
 #include "core/addresses/reservation.h"
-#include "pure/buf.h"
-#include "pure/json_read.h"
+#include "pure/base/buf.h"
+#include "pure/formats/json_read.h"
 
 struct sdn_api_request {
     const char *method;

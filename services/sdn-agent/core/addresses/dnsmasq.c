@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 #define HEADER "# made by atoll-sdn-agent for vnet "
 enum { SLAAC_PREFIX = 64, MAC_LENGTH = 17 };

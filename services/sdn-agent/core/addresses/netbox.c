@@ -1,8 +1,8 @@
 /* The REST API of NetBox. Atoll uses the global table, outside all VRFs. */
 #include "core/addresses/ipam_driver.h"
 
-#include "pure/array.h"
-#include "pure/json_write.h"
+#include "pure/base/array.h"
+#include "pure/codec/json_write.h"
 
 enum { PAGE_SIZE = 250, PAGES_MAX = 64 };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/addresses/ipam_driver.h"
-#include "pure/json_write.h"
+#include "pure/codec/json_write.h"
 
 /* A search without a result has status 404, or status 200 without success. *ret_answer may stay NULL. */
 static enum atl_code call(const struct sdn_api *api, struct sdn_api_request request, json_object **ret_answer,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 struct planner {
     const struct sdn_address_facts *facts;

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/addresses/api.h"
-#include "pure/codec.h"
-#include "pure/json_write.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
 
 #define ACCOUNT "atoll"
 

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "atoll/sdn/v1/address.msg.h"
-#include "pure/array.h"
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 static const char *const state_texts[SDN_RESERVATION_STATES] = {"ready",   "claimed",  "changed",
                                                                 "unnamed", "released", "imported"};

@@ -3,7 +3,7 @@
 #define SDN_CORE_ADDRESSES_RESERVATION_H
 
 #include "core/zones/address.h"
-#include "pure/revision.h"
+#include "pure/base/revision.h"
 
 #define SDN_ADDRESSES_FOLDER "sdn/addresses/"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum { USERS_NAMED = 10 };
 

@@ -5,8 +5,8 @@
 
 #include "core/firewall/input.h"
 #include "core/zones/wireguard.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 static void add_addresses(const char *value, struct atl_buf *list)
 {

@@ -5,7 +5,7 @@
 
 #include "core/firewall/objects.h"
 #include "core/zones/network.h"
-#include "pure/stored_format.h"
+#include "pure/formats/stored_format.h"
 
 const char sdn_fw_barrier_removal[] = "add table inet atoll_zones\ndelete table inet atoll_zones\n";
 

@@ -4,7 +4,7 @@
 
 #include "core/firewall/input.h"
 #include "core/ports/port.h"
-#include "pure/warnings.h"
+#include "pure/formats/warnings.h"
 
 enum sdn_fw_direction { SDN_FW_IN, SDN_FW_OUT, SDN_FW_FORWARD, SDN_FW_DIRECTIONS };
 enum sdn_fw_verdict { SDN_FW_ACCEPT, SDN_FW_DROP, SDN_FW_REJECT, SDN_FW_VERDICTS };

@@ -4,11 +4,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/collection.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/stored_format.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
+#include "pure/formats/lines.h"
+#include "pure/formats/stored_format.h"
 
 const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text)
 {

@@ -4,7 +4,7 @@
 
 #include "atoll/firewall/v1/firewall.pb-c.h"
 #include "core/firewall/chain.h"
-#include "pure/firewall_switches.h"
+#include "pure/config/firewall_switches.h"
 
 struct sdn_fw_packet {
     const char *iface; /* of the node, or NULL */

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/zones/address.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 const char *sdn_fw_facts_of_file(const struct sdn_file *file, const struct sdn_bridge_configs *bridge_configs,
                                  struct atl_arena *arena)

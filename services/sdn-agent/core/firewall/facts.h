@@ -13,7 +13,7 @@
 
 #include "core/plan.h"
 #include "core/ports/port.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* Returns the words that come from the interfaces file. */
 const char *sdn_fw_facts_of_file(const struct sdn_file *file, const struct sdn_bridge_configs *bridge_configs,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static void add_holding(struct sdn_fw_holdings *holdings, struct sdn_fw_holding holding,
                         struct atl_arena *arena)

@@ -3,7 +3,7 @@
 #define SDN_CORE_FIREWALL_HOLDINGS_H
 
 #include "core/addresses/users.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* The texts are never NULL. */
 struct sdn_fw_holding {

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/fnv.h"
-#include "pure/lines.h"
+#include "pure/base/fnv.h"
+#include "pure/formats/lines.h"
 
 struct sdn_fw_set *sdn_fw_set_new(const char *name, struct atl_arena *arena)
 {

@@ -8,7 +8,7 @@
 #include "core/firewall/words.h"
 #include "core/ports/port.h"
 #include "core/zones/config.h"
-#include "pure/firewall_file.h"
+#include "pure/config/firewall_file.h"
 
 /* A guest of the cluster. Each text is a list, and may be NULL. */
 struct sdn_fw_member {
@@ -53,7 +53,7 @@ struct sdn_fw_input {
     const struct atl_fw_file *cluster;
     const struct sdn_config *zones;
     struct sdn_fw_names names;
-    uint32_t format;            /* of the tree; see pure/stored_format.h */
+    uint32_t format;            /* of the tree; see pure/formats/stored_format.h */
     const char *local_networks; /* list of the node's management addresses, with their prefixes */
     const char *peers;          /* list of the addresses of the other nodes and the witness */
     const char *served_links;   /* list of the bridges on which the node answers DHCP and DNS */

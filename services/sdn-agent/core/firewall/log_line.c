@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/firewall/words.h"
-#include "pure/big_endian.h"
-#include "pure/ip.h"
+#include "pure/base/big_endian.h"
+#include "pure/formats/ip.h"
 
 enum { IPV4 = 0x0800, IPV6 = 0x86dd, IPV4_BYTES = 20, IPV6_BYTES = 40 };
 

@@ -2,7 +2,7 @@
 #ifndef SDN_CORE_FIREWALL_LOG_LINE_H
 #define SDN_CORE_FIREWALL_LOG_LINE_H
 
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 struct sdn_fw_logged {
     const char *prefix; /* ":VMID:LEVEL:CHAIN: ACTION: " */

@@ -6,7 +6,7 @@
 #define SDN_CORE_FIREWALL_NAT_H
 
 #include "core/firewall/chain.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* Returns the networks that the node translates, with those of its private bridges; or NULL if it has none.
  */

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "core/zones/network.h"
-#include "pure/acl.h"
-#include "pure/array.h"
-#include "pure/fnv.h"
-#include "pure/text.h"
+#include "pure/access/acl.h"
+#include "pure/base/array.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
 
 #define TRACKED                    "0x10000000"
 #define BRIDGED                    "0x08000000"

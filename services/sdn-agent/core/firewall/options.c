@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 #define ESTABLISHED_OPTION "nf_conntrack_tcp_timeout_established"
 /* The kernel counts the time in ticks, in 31 bits. */

@@ -2,8 +2,8 @@
 #ifndef SDN_CORE_FIREWALL_OPTIONS_H
 #define SDN_CORE_FIREWALL_OPTIONS_H
 
-#include "pure/firewall_file.h"
-#include "pure/warnings.h"
+#include "pure/config/firewall_file.h"
+#include "pure/formats/warnings.h"
 
 enum { SDN_FW_SYSCTLS = 3 };
 

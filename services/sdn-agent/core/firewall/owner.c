@@ -2,7 +2,7 @@
 #include "core/firewall/owner.h"
 
 #include "core/zones/address.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 enum { LANE_BITS = 32 };
 

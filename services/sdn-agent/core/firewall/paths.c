@@ -5,7 +5,7 @@
 
 #include "core/firewall/facts.h"
 #include "core/zones/compile.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 /* Returns NULL unless the end is a guest on a vnet. */
 static const Atoll__Sdn__V1__Zone *zone_of_end(const struct sdn_fw_end *end)

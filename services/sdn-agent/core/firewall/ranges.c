@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 void sdn_fw_ranges_add(struct sdn_fw_ranges *ranges, const struct atl_ip_range *range,
                        struct atl_arena *arena)

@@ -3,7 +3,7 @@
 #define SDN_CORE_FIREWALL_RANGES_H
 
 #include "core/interfaces.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 /* Starts zeroed. */
 struct sdn_fw_ranges {

@@ -6,8 +6,8 @@
 #include "core/firewall/nat.h"
 #include "core/firewall/objects.h"
 #include "core/firewall/owner.h"
-#include "pure/big_endian.h"
-#include "pure/fnv.h"
+#include "pure/base/big_endian.h"
+#include "pure/base/fnv.h"
 
 /* Thousands of anonymous sets take seconds to load, so short lists become several rules. */
 enum { RULES_PER_LINE = 12, LISTS = 4 };

@@ -5,9 +5,9 @@
 
 #include "core/firewall/chain.h"
 #include "core/firewall/facts.h"
-#include "pure/array.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 enum { LINES_MAX = 20000 };
 

@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "core/firewall/edit.h"
-#include "pure/references.h"
+#include "pure/config/references.h"
 
 static enum atl_object_kind kind_of(enum atl_fw_part part)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/number.h"
+#include "pure/base/number.h"
 
 /* The tables have the form of /etc/services: a name, a number, and other names. */
 static const char common_protocols[] = "tcp 6\nudp 17\nicmp 1\nicmpv6 58 ipv6-icmp\n";

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "core/option.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { CONFLICTS_MAX = 1024, DEFAULT_MTU = 1500 };
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "core/option.h"
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/formats/lines.h"
 
 /* The table takes a few milliseconds at most. A larger change is shown as one replaced block. */
 enum { CONTEXT = 3, TABLE_CELLS_MAX = 1 << 20 };

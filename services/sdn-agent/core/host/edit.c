@@ -7,10 +7,10 @@
 #include "atoll/network/v1/network.atl.h"
 #include "core/host/document.h"
 #include "core/host/ovs_options.h"
-#include "pure/big_endian.h"
-#include "pure/codec.h"
-#include "pure/collection.h"
-#include "pure/text.h"
+#include "pure/base/big_endian.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/config/collection.h"
 
 enum { VLAN_MAX = 4094 };
 

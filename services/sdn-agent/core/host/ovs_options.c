@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "core/option.h"
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/formats/lines.h"
 
 bool sdn_name_list_has(const struct sdn_name_list *list, const char *name)
 {

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/host/document.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 struct planner {
     struct sdn_transition *plan;

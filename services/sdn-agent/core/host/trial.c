@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 struct sdn_route sdn_route_read(const char *text, struct atl_arena *arena)
 {

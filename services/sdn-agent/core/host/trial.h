@@ -2,7 +2,7 @@
 #ifndef SDN_CORE_HOST_TRIAL_H
 #define SDN_CORE_HOST_TRIAL_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* The way to the caller. */
 struct sdn_route {

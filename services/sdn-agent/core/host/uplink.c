@@ -6,9 +6,9 @@
 #include "core/host/document.h"
 #include "core/host/edit.h"
 #include "core/option.h"
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 static bool has_prefix(const char *key, const char *const *prefixes)
 {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 struct planner {
     const struct sdn_port *port;

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 /* The flags that only a record has. */
 #define FOLLOWS  ",follows=1"

@@ -8,7 +8,7 @@
 #define SDN_CORE_PORTS_RULES_H
 
 #include "core/interfaces.h"
-#include "pure/buf.h"
+#include "pure/base/buf.h"
 
 enum sdn_port_set { SDN_SET_GUESTS, SDN_SET_ADMITTED, SDN_PORT_SETS };
 

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/fnv.h"
-#include "pure/map.h"
+#include "pure/base/fnv.h"
+#include "pure/base/map.h"
 
 #define GUESTS_TABLE "bridge atoll_guests"
 enum { ANY_VLAN = SDN_VLAN_MAX + 1 };

@@ -8,8 +8,8 @@
 
 #include "core/ports/port.h"
 #include "core/zones/nics.h"
-#include "pure/acl.h"
-#include "pure/buf.h"
+#include "pure/access/acl.h"
+#include "pure/base/buf.h"
 
 struct sdn_separated_port {
     const struct sdn_port *port;

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/number.h"
+#include "pure/base/fnv.h"
+#include "pure/base/number.h"
+#include "pure/formats/lines.h"
 
 bool sdn_mac_from_text(const char *text, uint8_t ret_mac[SDN_MAC_BYTES])
 {

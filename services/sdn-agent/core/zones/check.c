@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "core/zones/wireguard.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
 
 #define ANY_ZONE "nodes mtu ipam dns reversedns dnszone "
 

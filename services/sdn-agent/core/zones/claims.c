@@ -4,7 +4,7 @@
 
 #include "core/zones/check.h"
 #include "core/zones/wireguard.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 /* Claims with equal texts clash, unless both have networks that do not overlap. */
 struct claim {

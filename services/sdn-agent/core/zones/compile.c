@@ -6,7 +6,7 @@
 #include "atoll/sdn/v1/root.msg.h"
 #include "core/zones/compiler.h"
 #include "core/zones/gateways.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { ETHERNET_MTU = 1500, TAG_BYTES = 4 };
 

@@ -6,7 +6,7 @@
 #include "core/zones/config.h"
 #include "core/zones/network.h"
 #include "core/zones/nics.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum { SDN_VXLAN_PORT = 4789 };
 
@@ -26,7 +26,7 @@ struct sdn_node_facts {
     const char *resolver;                        /* the text of /etc/resolv.conf, or NULL */
     const Atoll__Sdn__V1__FabricKeys *published; /* the public keys of all nodes; may be NULL */
     const Atoll__Sdn__V1__FabricKeys *held;      /* the key pairs of this node; may be NULL */
-    struct atl_list exemptions;                  /* see pure/exemptions.h */
+    struct atl_list exemptions;                  /* see pure/config/exemptions.h */
     uint32_t qemu_uid;                           /* 0: the node lacks the user of QEMU */
     uint32_t format;                             /* of the tree, when the exemptions were read */
 };

@@ -3,7 +3,7 @@
 
 #include "atoll/sdn/v1/root.msg.h"
 #include "core/zones/compiler.h"
-#include "pure/fnv.h"
+#include "pure/base/fnv.h"
 
 static void add_if_given(struct sdn_compiler *compiler, const char *link, const char *address)
 {

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/zones/compiler.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { ETHERNET_MTU = 1500, FIRST_TABLE = 100000, EXIT_LINKS_MAX = 64 };
 

@@ -5,7 +5,7 @@
 #include "core/zones/compiler.h"
 #include "core/zones/gateways.h"
 #include "core/zones/wireguard.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { ETHERNET_MTU = 1500, DEFAULT_KEEPALIVE_S = 25 };
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "atoll/sdn/v1/config.atl.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 enum { ID_MAX = 96 };
 

@@ -7,8 +7,8 @@
 
 #include "atoll/sdn/v1/config.pb-c.h"
 #include "core/zones/address.h"
-#include "pure/collection.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/config/collection.h"
 
 enum sdn_config_file {
     SDN_ZONES,

@@ -7,7 +7,7 @@
 #include "atoll/sdn/v1/config.msg.h"
 #include "atoll/sdn/v1/routing.msg.h"
 #include "core/zones/check.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 enum { SEQ_STEP = 5, LIST_ITEMS_MAX = 512 };
 

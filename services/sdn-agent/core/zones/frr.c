@@ -5,7 +5,7 @@
 
 #include "core/zones/check.h"
 #include "core/zones/frr_writer.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 enum { LINE_BYTES = 512 };
 

@@ -3,8 +3,8 @@
 
 #include "atoll/sdn/v1/status.msg.h"
 #include "core/zones/frr.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 /* Returns a copy of the first of the two members that is a text, or "". */
 static char *copy_text(json_object *object, const char *key, const char *other_key, struct atl_arena *arena)

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "core/zones/frr_writer.h"
-#include "pure/acl.h"
-#include "pure/fnv.h"
+#include "pure/access/acl.h"
+#include "pure/base/fnv.h"
 
 struct router {
     struct sdn_frr_writer *writer;

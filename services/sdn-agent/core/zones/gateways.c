@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/lines.h"
+#include "pure/base/array.h"
+#include "pure/formats/lines.h"
 
 /* VPN clients replace the default route by a few wide ones. */
 enum { DEFAULT_PREFIX_MAX = 7 };

@@ -3,7 +3,7 @@
 
 #include "core/addresses/subnet.h"
 #include "core/zones/check.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 struct findings {
     const struct sdn_config *config;

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/base64.h"
-#include "pure/buf.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/formats/base64.h"
 
 struct sdn_device *sdn_network_add_device(struct sdn_network *network, const struct sdn_device *device,
                                           struct atl_arena *arena)

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/buf.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
 
 enum { USERS_NAMED = 10 };
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 struct planner {
     const struct sdn_network *wanted;

@@ -8,7 +8,7 @@
 #include "atoll/sdn/v1/status.msg.h"
 #include "core/ports/port.h"
 #include "core/zones/compile.h"
-#include "pure/big_endian.h"
+#include "pure/base/big_endian.h"
 
 /* Positions in the frame. */
 enum { TYPE_AT = 12, TOKEN_AT = 14, SENDER_AT = 22, KIND_AT = 24, VNET_AT = 25, VNET_BYTES = 9 };

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/zones/check.h"
-#include "pure/marks.h"
+#include "pure/config/marks.h"
 
 enum { USERS_NAMED = 10 };
 

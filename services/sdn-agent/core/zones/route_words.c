@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "core/zones/check.h"
-#include "pure/array.h"
-#include "pure/format.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/formats/format.h"
 
 static const struct sdn_route_word matches[] = {
     {"route-type", "evpn route-type", SDN_WORD, "ead macip multicast es prefix"},

@@ -4,8 +4,8 @@
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/sdn/v1/zone.msg.h"
 #include "core/zones/edit.h"
-#include "pure/array.h"
-#include "pure/json_write.h"
+#include "pure/base/array.h"
+#include "pure/codec/json_write.h"
 
 struct params {
     struct atl_arena *arena;

@@ -6,7 +6,7 @@
 
 #include "core/zones/compile.h"
 #include "core/zones/wireguard.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 const char sdn_zone_rules_removal[] = "add table inet atoll_sdn\ndelete table inet atoll_sdn\n"
                                       "add table bridge atoll_sdn\ndelete table bridge atoll_sdn\n";

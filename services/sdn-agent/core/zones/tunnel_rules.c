@@ -7,8 +7,8 @@
 
 #include "core/ports/port.h"
 #include "core/zones/compiler.h"
-#include "pure/exemptions.h"
-#include "pure/map.h"
+#include "pure/base/map.h"
+#include "pure/config/exemptions.h"
 
 const char sdn_tunnel_rules_removal[] = "add table inet atoll_tunnels\ndelete table inet atoll_tunnels\n"
                                         "add table bridge atoll_tunnels\ndelete table bridge atoll_tunnels\n";

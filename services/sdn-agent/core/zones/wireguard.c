@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "atoll/sdn/v1/config.msg.h"
-#include "pure/array.h"
-#include "pure/base64.h"
-#include "pure/number.h"
+#include "pure/base/array.h"
+#include "pure/base/number.h"
+#include "pure/formats/base64.h"
 
 enum { DEFAULT_PORT = 51820 };
 

@@ -3,7 +3,7 @@
 
 #include "atoll/sdn/v1/config.msg.h"
 #include "core/zones/wireguard.h"
-#include "pure/array.h"
+#include "pure/base/array.h"
 
 static bool is_entry_of(const Atoll__Sdn__V1__FabricKey *key, const char *fabric, const char *node)
 {

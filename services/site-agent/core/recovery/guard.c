@@ -2,7 +2,7 @@
 #include "core/recovery/guard.h"
 
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 
 const Atoll__Storage__V1__ContentRow *site_guard_find_backup(
     const Atoll__Storage__V1__ListContentReply *backups, const Atoll__Recovery__V1__Member *member,

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/array.h"
-#include "pure/text.h"
+#include "pure/base/array.h"
+#include "pure/base/text.h"
 
 static bool belongs_elsewhere(const Atoll__Recovery__V1__Member *member)
 {

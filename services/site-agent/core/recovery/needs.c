@@ -1,8 +1,8 @@
 /* Compares the objects that guests need; see needs.h. */
 #include "core/recovery/needs.h"
 
-#include "pure/codec.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
 
 Atoll__Recovery__V1__Need *site_needs_find(const struct site_needs *needs, const char *kind, const char *name)
 {

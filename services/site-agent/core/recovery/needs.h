@@ -3,7 +3,7 @@
 #define SITE_CORE_RECOVERY_NEEDS_H
 
 #include "atoll/recovery/v1/recovery.pb-c.h"
-#include "pure/acl.h"
+#include "pure/access/acl.h"
 
 /* These three kinds have the id of a guest at the other site as their name. */
 #define SITE_NEED_PERMISSION "permission"

@@ -5,10 +5,10 @@
 #include <strings.h>
 
 #include "atoll/recovery/v1/recovery.msg.h"
-#include "pure/calendar.h"
-#include "pure/site_proof.h"
-#include "pure/storage_map.h"
-#include "pure/text.h"
+#include "pure/access/site_proof.h"
+#include "pure/base/text.h"
+#include "pure/formats/calendar.h"
+#include "pure/storage/storage_map.h"
 
 enum { PLANS_MAX = 64, DEFAULT_AGE_MINUTES = 1560 };
 

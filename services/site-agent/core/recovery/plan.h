@@ -4,8 +4,8 @@
 
 #include "atoll/recovery/v1/recovery.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/collection.h"
-#include "pure/guest_identity.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/config/collection.h"
 
 #define SITE_STANDBY_TAG   "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
 #define SITE_RETURN_PREFIX "Return of guest "

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/ip.h"
-#include "pure/number.h"
+#include "pure/base/number.h"
+#include "pure/formats/ip.h"
 
 enum { MAPPED_BYTES = 12 };
 

@@ -2,7 +2,7 @@
 #ifndef STORAGE_CORE_IMAGES_ADDRESS_H
 #define STORAGE_CORE_IMAGES_ADDRESS_H
 
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 /*
  * Public addresses are allowed. Loopback, link-local, private and reserved addresses, and those of the node

@@ -7,9 +7,9 @@
 #include "atoll/image/v1/work.msg.h"
 #include "core/images/templates.h"
 #include "core/images/url.h"
-#include "pure/fnv.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/fnv.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 const char *storage_unpacker(const char *ending)
 {

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/images/url.h"
-#include "pure/lines.h"
+#include "pure/formats/lines.h"
 
 enum { SHA256_DIGITS = 64, SHA512_DIGITS = 128, LINK_MAX_BYTES = 1024 };
 

@@ -2,8 +2,8 @@
 #ifndef STORAGE_CORE_IMAGES_PUBLISHED_H
 #define STORAGE_CORE_IMAGES_PUBLISHED_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 /*
  * Finds the SHA-256 or SHA-512 sum of a file, and returns it in lower case. Reads the lines `HEX  NAME`,

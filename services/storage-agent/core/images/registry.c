@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/json_read.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 
 enum { SHA256_DIGITS = 64, TAG_MAX = 128, NAME_MAX_BYTES = 255, SHORT_DIGEST = 12, PLATFORMS_TEXT_MAX = 300 };
 

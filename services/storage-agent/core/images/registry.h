@@ -2,8 +2,8 @@
 #ifndef STORAGE_CORE_IMAGES_REGISTRY_H
 #define STORAGE_CORE_IMAGES_REGISTRY_H
 
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { STORAGE_LAYERS_MAX = 256, STORAGE_MANIFEST_MAX = 4 << 20 };
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "atoll/image/v1/catalogue.msg.h"
-#include "pure/array.h"
-#include "pure/url.h"
+#include "pure/base/array.h"
+#include "pure/formats/url.h"
 
 static const struct atl_collection collection = {.path = STORAGE_SOURCES_FILE,
                                                  .deletes_first = true,

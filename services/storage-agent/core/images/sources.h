@@ -4,7 +4,7 @@
 #define STORAGE_CORE_IMAGES_SOURCES_H
 
 #include "atoll/image/v1/catalogue.pb-c.h"
-#include "pure/collection.h"
+#include "pure/config/collection.h"
 
 #define STORAGE_SOURCES_FILE "images.cfg"
 /* Has a line "ID URL" for each URL with a password. images.cfg has the same URL with a mask. */

@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "atoll/image/v1/work.msg.h"
-#include "pure/json_read.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/lines.h"
 
 enum { DEBIAN_RELEASED = 13, WORD_MAX = 32, PATH_MAX_BYTES = 512, SHA256_DIGITS = 64 };
 

@@ -3,8 +3,8 @@
 #define STORAGE_CORE_IMAGES_TEMPLATES_H
 
 #include "atoll/image/v1/work.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { STORAGE_TEMPLATES_MAX = 4096 };
 

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
-#include "pure/utf8.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
+#include "pure/formats/utf8.h"
 
 enum { NAME_MAX_BYTES = 255 };
 

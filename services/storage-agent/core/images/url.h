@@ -3,7 +3,7 @@
 #ifndef STORAGE_CORE_IMAGES_URL_H
 #define STORAGE_CORE_IMAGES_URL_H
 
-#include "pure/arena.h"
+#include "pure/base/arena.h"
 
 /* For logs and errors: without user, password and query, which may hold secrets. */
 char *storage_url_public(const char *url, struct atl_arena *arena);

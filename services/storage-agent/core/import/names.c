@@ -6,10 +6,10 @@
 #include <strings.h>
 
 #include "atoll/storage/v1/import.msg.h"
-#include "pure/buf.h"
-#include "pure/number.h"
-#include "pure/text.h"
-#include "pure/url.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/url.h"
 
 static bool suits_volume_id(unsigned char c)
 {

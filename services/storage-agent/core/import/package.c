@@ -5,8 +5,8 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "core/import/names.h"
-#include "pure/lines.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 const char *storage_member_plain(const char *name)
 {

@@ -3,8 +3,8 @@
 #define STORAGE_CORE_IMPORT_PACKAGE_H
 
 #include "atoll/storage/v1/import.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 enum { STORAGE_MEMBERS_MAX = 256, STORAGE_MANIFEST_MAX = 1 << 20 };
 

@@ -6,9 +6,9 @@
 
 #include "atoll/image/v1/work.pb-c.h"
 #include "http/client.h"
-#include "pure/arena.h"
-#include "pure/buf.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/buf.h"
+#include "pure/base/error.h"
 
 enum { STORAGE_FETCH_OUTPUT_FD = 3 };
 

@@ -7,7 +7,7 @@
 #include "core/images/address.h"
 #include "core/images/url.h"
 #include "images/fetch/fetch.h"
-#include "pure/ip.h"
+#include "pure/formats/ip.h"
 
 enum { REDIRECTS_MAX = 10, HEADER_MAX = 8192 };
 enum { SKIPPED_MAX = 64 << 10 }; /* of a body that nobody reads; up to here, the connection stays usable */

@@ -19,7 +19,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/nobody.h"
-#include "pure/codec.h"
+#include "pure/codec/codec.h"
 
 enum { JOB_MAX_BYTES = 1 << 20 };
 #define PROGRESS_PERIOD (200 * ATL_MS)

@@ -9,11 +9,11 @@
 #include "core/images/registry.h"
 #include "core/images/url.h"
 #include "images/fetch/fetch.h"
-#include "pure/codec.h"
-#include "pure/json_read.h"
-#include "pure/json_write.h"
-#include "pure/text.h"
-#include "pure/utf8.h"
+#include "pure/base/text.h"
+#include "pure/codec/codec.h"
+#include "pure/codec/json_write.h"
+#include "pure/formats/json_read.h"
+#include "pure/formats/utf8.h"
 
 enum { TOKEN_MAX = 1 << 20, TAG_PAGE_MAX = 8 << 20, TAGS_MAX = 50000, TAG_PAGES_MAX = 1000, TAG_MAX = 128 };
 enum { NESTING_MAX = 3, PREFIX_LENGTH = 7 /* of "sha256:" */ };

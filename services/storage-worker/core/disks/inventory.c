@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "pure/array.h"
-#include "pure/json_read.h"
+#include "pure/base/array.h"
+#include "pure/formats/json_read.h"
 
 enum { TEXTS_MAX = 24, LAYERS_MAX = 16 };
 

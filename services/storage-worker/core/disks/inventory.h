@@ -4,8 +4,8 @@
 
 #include "atoll/disk/v1/disk.msg.h"
 #include "atoll/disk/v1/job.msg.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/base/arena.h"
+#include "pure/base/error.h"
 
 #define WORKER_LSBLK_COLUMNS                                                                                 \
     "NAME,KNAME,TYPE,SIZE,FSTYPE,LABEL,PTTYPE,PARTTYPENAME,MOUNTPOINT,MODEL,SERIAL,VENDOR,WWN,ROTA,TRAN,RO"

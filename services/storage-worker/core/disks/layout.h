@@ -4,7 +4,7 @@
 
 #include "atoll/disk/v1/disk.msg.h"
 #include "atoll/disk/v1/job.msg.h"
-#include "pure/error.h"
+#include "pure/base/error.h"
 
 #define WORKER_FOLDERS "/mnt/pve"
 

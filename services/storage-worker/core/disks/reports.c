@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "pure/buf.h"
-#include "pure/lines.h"
-#include "pure/number.h"
-#include "pure/text.h"
+#include "pure/base/buf.h"
+#include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/formats/lines.h"
 
 enum { CELLS = 7, DEPTH_MAX = 8 };
 

@@ -3,7 +3,7 @@
 
 #include "../listing.h"
 #include "atoll/backup/v1/file_restore.msg.h"
-#include "pure/utf8.h"
+#include "pure/formats/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -16,7 +16,7 @@
 #include "bus/bus.h"
 #include "bus/directory.h"
 #include "cluster/address.h"
-#include "pure/text.h"
+#include "pure/base/text.h"
 #include "rest/peer.h"
 
 static const char usage[] =
