@@ -243,7 +243,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_ceph_storages(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
-    storage_serve_kept(agent);
+    storage_serve_bin(agent);
     storage_serve_conversions(agent);
     storage_serve_locks(agent);
     storage_serve_backups(agent);

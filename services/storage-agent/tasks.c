@@ -7,8 +7,8 @@
 
 #include "atoll/bin/v1/bin.atl.h"
 #include "atoll/bin/v1/record.msg.h"
+#include "atoll/storage/v1/bin.msg.h"
 #include "atoll/storage/v1/job.pb-c.h"
-#include "atoll/storage/v1/kept.msg.h"
 #include "backup/listing.h"
 #include "backup/server.h"
 #include "content/volume_tasks.h"
@@ -81,7 +81,7 @@ static enum atl_code foresee_bin(struct atl_task *task, const Atoll__Storage__V1
         return ATL_OK;
     request.volid = job->volid;
     request.guest = item->vmid;
-    ATL_TRY(atl_task_call(task, &atl_rpc_storage_v1_KeptVolumes_Examine, &request.base, 0,
+    ATL_TRY(atl_task_call(task, &atl_rpc_storage_v1_BinVolumes_Examine, &request.base, 0,
                           atl_task_preview(task)->arena, &facts, err));
     const enum atl_bin_fate fate = atl_bin_judge_volume((const void *)facts);
     item->cause = atl_bin_fate_to_cause(fate);

@@ -318,7 +318,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_proof": ("services/node-agent/proof/", PACKAGE + "guest-images"),
     "lab.lab_wireguard": (*ZONES, SDN + "drivers/devices"),
     "lab.lab_conformance": (*DEVICES, *ZFS, *LVM, *BTRFS, "tools/storage-plugin/"),
-    "lab.lab_bin": (STORAGE + "drivers/kept", STORAGE + "drivers/bin", STORAGE + "volumes/bin"),
+    "lab.lab_bin": (STORAGE + "drivers/bin", STORAGE + "volumes/bin"),
     "lab.lab_life_zfspool": (*DEVICES, *ZFS),
     "lab.lab_life_lvmthin": (*DEVICES, *LVM),
     "lab.lab_life_nfs": (*SHARES, COMPUTE + "drivers/libvirt_apparmor.c"),

@@ -60,13 +60,13 @@ struct atl_bin_entry *atl_bin_find(const struct atl_bin *bin, const char *id)
 }
 
 /* The old name stays a part of it, because the import of ZFS pools recognises the disks of guests by it. */
-char *atl_bin_kept_name(const char *id, size_t index, const char *volid, struct atl_arena *arena)
+char *atl_bin_name_volume(const char *id, size_t index, const char *volid, struct atl_arena *arena)
 {
     return atl_arena_format(arena, ATL_BIN_PREFIX "%s-%zu-%s", strchr(id, '-') + 1, index,
                             atl_path_name(strchr(volid, ':') + 1));
 }
 
-char *atl_bin_id_of_kept(const char *kept, struct atl_arena *arena)
+char *atl_bin_id_of_volume(const char *kept, struct atl_arena *arena)
 {
     const char *random = atl_text_after(kept, ATL_BIN_PREFIX) ?: kept;
     const char *name = random + strcspn(random, "-");

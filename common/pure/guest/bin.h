@@ -51,9 +51,9 @@ void atl_bin_set_state(Atoll__Bin__V1__Record *record, enum atl_bin_state state)
 /* Returns NULL if there is no such entry. */
 struct atl_bin_entry *atl_bin_find(const struct atl_bin *bin, const char *id);
 /* Returns the name under which the entry keeps its volume with this index. */
-char *atl_bin_kept_name(const char *id, size_t index, const char *volid, struct atl_arena *arena);
+char *atl_bin_name_volume(const char *id, size_t index, const char *volid, struct atl_arena *arena);
 /* Returns the id of the entry that has a volume with this kept name. */
-char *atl_bin_id_of_kept(const char *kept, struct atl_arena *arena);
+char *atl_bin_id_of_volume(const char *kept, struct atl_arena *arena);
 /* Returns the storage of a volume. */
 char *atl_bin_storage_of(const Atoll__Bin__V1__Volume *volume, struct atl_arena *arena);
 void atl_bin_drop_volume(Atoll__Bin__V1__Record *record, size_t index);

@@ -1,6 +1,6 @@
 /* The task that brings a guest back from the bin. After a failure, the guest is in the bin again. */
 #include "atoll/bin/v1/record.msg.h"
-#include "atoll/storage/v1/kept.msg.h"
+#include "atoll/storage/v1/bin.msg.h"
 #include "bin/bin.h"
 #include "core/bin/belongings.h"
 #include "core/bin/text.h"
@@ -71,19 +71,19 @@ static enum atl_code restore_belongings(struct return_op *op, bool is_back, stru
 static enum atl_code find_places(struct return_op *op, struct atl_error *err)
 {
     const Atoll__Bin__V1__Record *record = op->entry.record;
-    Atoll__Storage__V1__KeptRequest request = pb_storage_kept_request();
+    Atoll__Storage__V1__BinRequest request = pb_storage_bin_request();
     size_t capacity = 0;
-    pb_storage_kept_request_set_vmid(&request, op->guest.vmid);
+    pb_storage_bin_request_set_vmid(&request, op->guest.vmid);
     for (size_t i = 0; i < record->n_volume; i++) {
         const ProtobufCMessage *output = NULL;
         struct atl_error cause = {0};
         request.volume = record->volume[i];
-        if (compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_KeptVolumes_FindPlace, &request.base,
+        if (compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_BinVolumes_FindPlace, &request.base,
                                      op->entry.revision, &output, &cause) != ATL_OK)
             return atl_fail_from(err, &cause, "cannot restore volume '%s': %s", request.volume->volid,
                                  cause.text);
-        pb_storage_kept_request_add_taken(&request, op->guest.arena, &capacity,
-                                          ((const Atoll__Storage__V1__KeptReply *)output)->place);
+        pb_storage_bin_request_add_taken(&request, op->guest.arena, &capacity,
+                                         ((const Atoll__Storage__V1__BinReply *)output)->place);
     }
     for (size_t i = 0; i < record->n_volume; i++) {
         record->volume[i]->place = request.taken[i];
@@ -98,10 +98,10 @@ static enum atl_code move_volumes_out(struct return_op *op, struct atl_error *er
 {
     const Atoll__Bin__V1__Record *record = op->entry.record;
     for (size_t i = 0; i < record->n_volume; i++) {
-        Atoll__Storage__V1__KeptRequest request = pb_storage_kept_request();
+        Atoll__Storage__V1__BinRequest request = pb_storage_bin_request();
         const ProtobufCMessage *output = NULL;
         request.volume = record->volume[i];
-        ATL_TRY(compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_KeptVolumes_MoveOut, &request.base,
+        ATL_TRY(compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_BinVolumes_MoveOut, &request.base,
                                          op->entry.revision, &output, err));
         compute_crash_at_step(op->guest.task, "bin-volume-out");
     }

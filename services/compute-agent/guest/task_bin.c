@@ -2,7 +2,7 @@
 #include "guest/task_bin.h"
 
 #include "atoll/bin/v1/record.msg.h"
-#include "atoll/storage/v1/kept.msg.h"
+#include "atoll/storage/v1/bin.msg.h"
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/store/v1/store.msg.h"
 #include "core/bin/belongings.h"
@@ -108,13 +108,13 @@ static enum atl_code move_volumes_in(struct compute_guest_task *guest, struct at
 {
     Atoll__Bin__V1__Record *record = entry->record;
     for (size_t i = record->n_volume; i > 0; i--) {
-        Atoll__Storage__V1__KeptRequest request = pb_storage_kept_request();
+        Atoll__Storage__V1__BinRequest request = pb_storage_bin_request();
         const ProtobufCMessage *output = NULL;
         struct atl_error cause = {0};
         request.volume = record->volume[i - 1];
         if (record->transit->is_return && request.volume->place == NULL)
             continue;
-        const enum atl_code code = compute_bin_call_storage(guest, &atl_rpc_storage_v1_KeptVolumes_MoveIn,
+        const enum atl_code code = compute_bin_call_storage(guest, &atl_rpc_storage_v1_BinVolumes_MoveIn,
                                                             &request.base, entry->revision, &output, &cause);
         if (code == ATL_E_ABSENT) {
             if (!record->transit->is_dropped)
@@ -210,7 +210,7 @@ static void examine_once(struct compute_guest_task *guest, const char *volid, st
         return;
     pb_storage_examine_request_set_volid(&request, volid);
     request.guest = guest->vmid;
-    if (compute_bin_call_storage(guest, &atl_rpc_storage_v1_KeptVolumes_Examine, &request.base,
+    if (compute_bin_call_storage(guest, &atl_rpc_storage_v1_BinVolumes_Examine, &request.base,
                                  guest->file.revision, &output, &error) != ATL_OK) {
         Atoll__Bin__V1__VolumeFacts *unread = pb_bin_volume_facts_new(guest->arena);
         pb_bin_volume_facts_copy_error(unread, guest->arena, error.text);
@@ -268,7 +268,7 @@ static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record
 
     Atoll__Bin__V1__Volume *volume = pb_bin_volume_new(guest->arena);
     pb_bin_volume_set_volid(volume, volid);
-    volume->kept = atl_bin_kept_name(record->id, record->n_volume, volid, guest->arena);
+    volume->kept = atl_bin_name_volume(record->id, record->n_volume, volid, guest->arena);
     pb_bin_volume_set_used_bytes(volume, facts->used_bytes);
     pb_bin_volume_set_is_shared(volume, facts->is_shared);
     volume->parent = facts->parent;

@@ -7,7 +7,7 @@
 #ifndef COMPUTE_GUEST_TASK_BIN_H
 #define COMPUTE_GUEST_TASK_BIN_H
 
-#include "atoll/storage/v1/kept.pb-c.h"
+#include "atoll/storage/v1/bin.pb-c.h"
 #include "guest/task.h"
 #include "tree/bin.h"
 
@@ -89,7 +89,7 @@ ATL_MUST_CHECK enum atl_code compute_bin_write(struct compute_guest_task *guest,
 ATL_MUST_CHECK enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bin_entry *entry,
                                                 struct atl_error *err);
 
-/* Calls a method of KeptVolumes once storage-agent has seen this revision. It waits for a restart of that
+/* Calls a method of BinVolumes once storage-agent has seen this revision. It waits for a restart of that
  * agent. */
 ATL_MUST_CHECK enum atl_code compute_bin_call_storage(
     struct compute_guest_task *guest, const struct atl_rpc *rpc, const ProtobufCMessage *input,

@@ -59,7 +59,7 @@ static void add_clones_in_bin(const struct foreseen_loss *seen, size_t at)
         atl_preview_add(
             atl_task_preview(seen->guest->task), ATL_PREVIEW_LOST,
             (struct atl_preview_item){.code = "bin-entry",
-                                      .name = atl_bin_id_of_kept(facts->clone[i], seen->guest->arena)});
+                                      .name = atl_bin_id_of_volume(facts->clone[i], seen->guest->arena)});
 }
 
 static void add_foreseen_volume(const struct foreseen_loss *seen, size_t at)

@@ -74,7 +74,7 @@ static Atoll__Bin__V1__Record *add_entry(struct atl_bin *bin, uint32_t vmid, con
     pb_bin_record_set_node(record, "n1");
     pb_bin_record_set_pool(record, pool);
     volume->volid = atl_arena_format(arena, "one:vm-%" PRIu32 "-disk-0", vmid);
-    volume->kept = atl_bin_kept_name(record->id, 0, volume->volid, arena);
+    volume->kept = atl_bin_name_volume(record->id, 0, volume->volid, arena);
     volume->used_bytes = bytes;
     pb_bin_record_add_volume(record, arena, NULL, volume);
     ATL_PUSH(arena, bin, (struct atl_bin_entry){.record = record});

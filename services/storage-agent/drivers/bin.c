@@ -1,8 +1,8 @@
 /* Removes entries of the bin; see bin.h. */
 #include "drivers/bin.h"
 
+#include "drivers/bin_volume.h"
 #include "drivers/dir_templates.h"
-#include "drivers/kept.h"
 #include "io/log.h"
 #include "io/random.h"
 #include "io/wait.h"
@@ -16,14 +16,14 @@ struct bin_session {
     struct atl_arena arena;
     struct atl_loop *loop;
     struct atl_bus *bus; /* its own, because the caller is a thread or a task */
-    struct storage_kept_lock lock;
+    struct storage_bin_volume_lock lock;
     struct atl_bin bin;
     uint64_t freed_bytes;
 };
 
 static void close_session(struct bin_session *session)
 {
-    storage_kept_unlock(&session->lock);
+    storage_bin_volume_unlock(&session->lock);
     if (session->bus != NULL)
         atl_bus_close(&session->bus);
     if (session->loop != NULL)
@@ -45,7 +45,7 @@ static enum atl_code open_session(struct bin_session *session, const struct stor
                                             .client_only = true};
     ATL_TRY(atl_bus_open(&options, &session->bus, err));
     if (locks)
-        ATL_TRY(storage_kept_lock(storage->id, &session->lock, err));
+        ATL_TRY(storage_bin_volume_lock(storage->id, &session->lock, err));
     return atl_bin_list_wait(session->bus, &session->arena, &session->bin, err);
 }
 
@@ -78,7 +78,7 @@ static enum atl_code remove_volumes(struct bin_session *session, struct atl_bin_
         bool existed = false;
         if (!atl_bin_volume_is_at(entry->record, recorded, session->place))
             continue;
-        ATL_TRY(storage_kept_volume(recorded, &volume, err));
+        ATL_TRY(storage_bin_volume_of(recorded, &volume, err));
         ATL_TRY(driver->remove(session->storage, &volume, &existed, err));
         session->freed_bytes += recorded->used_bytes;
         ATL_TRY(forget_volume(session, entry, recorded->kept, err));

@@ -10,7 +10,7 @@
 
 #include "core/history.h"
 #include "drivers/bin.h"
-#include "drivers/kept.h"
+#include "drivers/bin_volume.h"
 #include "tools/zeros.h"
 
 static enum atl_code device_activate(const struct storage_definition *storage, struct atl_error *err)
@@ -231,12 +231,12 @@ static enum atl_code device_grow(const struct storage_definition *storage,
         return atl_fail(err, ATL_E_INVALID, "size", "%" PRIu64 " bytes exceed the maximum volume size",
                         size_bytes);
     /* A repeated request must not give the new part to the guest while the first one still clears it. */
-    ATL_CLEANUP(storage_kept_unlock) struct storage_kept_lock turn = {0};
+    ATL_CLEANUP(storage_bin_volume_unlock) struct storage_bin_volume_lock turn = {0};
     struct storage_usage usage = {0};
     ATL_TRY(device_read_usage(storage, &usage, err));
     const bool clears = shows_old_data(&usage, volume);
     if (clears)
-        ATL_TRY(storage_kept_lock(volume->file, &turn, err));
+        ATL_TRY(storage_bin_volume_lock(volume->file, &turn, err));
     enum atl_code code = device_inspect(storage, volume, &info, err);
     const uint64_t old_bytes = info.size_bytes;
     if (code == ATL_OK && volume->format == STORAGE_SUBVOL && old_bytes == 0)

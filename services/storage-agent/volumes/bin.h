@@ -5,8 +5,8 @@
 #include "storage.h"
 #include "tree/bin.h"
 
-/* rpc_kept.c */
-void storage_serve_kept(struct storage_agent *agent);
+/* rpc_bin.c */
+void storage_serve_bin(struct storage_agent *agent);
 
 /* bin_keeper.c: removes the entries that have expired or are marked, and those on a storage that fills up. */
 struct storage_bin_keeper *storage_bin_keeper_new(struct storage_agent *agent);

@@ -1,5 +1,5 @@
-/* Renames volumes with all their parts; see kept.h. */
-#include "drivers/kept.h"
+/* Renames volumes with all their parts; see bin_volume.h. */
+#include "drivers/bin_volume.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,14 +21,15 @@
 /* The prefix and the name of a snapshot must fit too, and LVM allows only 127 bytes. */
 enum { DEVICE_NAME_MAX = 56, FILE_NAME_MAX = 110, LAYER_HEAD_BYTES = 4096 };
 
-bool storage_kept_can_rename(const struct storage_definition *storage, const struct storage_volume *volume)
+bool storage_bin_volume_can_rename(const struct storage_definition *storage,
+                                   const struct storage_volume *volume)
 {
     return !storage_type_has_luns(storage->type_name) &&
            strlen(volume->file) <= (volume->is_plain ? DEVICE_NAME_MAX : FILE_NAME_MAX);
 }
 
-enum atl_code storage_kept_volume(const Atoll__Bin__V1__Volume *recorded, struct storage_volume *ret_volume,
-                                  struct atl_error *err)
+enum atl_code storage_bin_volume_of(const Atoll__Bin__V1__Volume *recorded, struct storage_volume *ret_volume,
+                                    struct atl_error *err)
 {
     ATL_TRY(storage_volume_parse(recorded->volid, NULL, ret_volume, err));
     if (!atl_text_begins(recorded->kept, ATL_BIN_PREFIX) || !storage_file_name_ok(recorded->kept) ||
@@ -40,8 +41,8 @@ enum atl_code storage_kept_volume(const Atoll__Bin__V1__Volume *recorded, struct
     return ATL_OK;
 }
 
-enum atl_code storage_kept_find(const struct storage_definition *storage, const struct storage_volume *volume,
-                                struct atl_error *err)
+enum atl_code storage_bin_volume_find(const struct storage_definition *storage,
+                                      const struct storage_volume *volume, struct atl_error *err)
 {
     struct storage_info info;
     return (storage_manages(storage, volume) ? &storage_driver_device : &storage_driver_dir)
@@ -169,13 +170,14 @@ static enum atl_code rename_devices(const struct storage_definition *storage,
     return storage_type_has_chains(storage->type_name) ? rename_layers(storage, from, to, err) : ATL_OK;
 }
 
-enum atl_code storage_kept_rename(const struct storage_definition *storage, const struct storage_volume *from,
-                                  const struct storage_volume *to, struct atl_error *err)
+enum atl_code storage_bin_volume_rename(const struct storage_definition *storage,
+                                        const struct storage_volume *from, const struct storage_volume *to,
+                                        struct atl_error *err)
 {
-    const enum atl_code old = storage_kept_find(storage, from, err);
+    const enum atl_code old = storage_bin_volume_find(storage, from, err);
     if (old != ATL_OK && old != ATL_E_ABSENT)
         return old;
-    const enum atl_code new = storage_kept_find(storage, to, err);
+    const enum atl_code new = storage_bin_volume_find(storage, to, err);
     if (new != ATL_OK && new != ATL_E_ABSENT)
         return new;
     if (old == ATL_OK && new == ATL_OK)
@@ -188,8 +190,8 @@ enum atl_code storage_kept_rename(const struct storage_definition *storage, cons
         return code;
 
     /* An earlier rename may have ended meanwhile, after its caller had given up. */
-    ATL_TRY(storage_kept_find(storage, to, err));
-    const enum atl_code left = storage_kept_find(storage, from, err);
+    ATL_TRY(storage_bin_volume_find(storage, to, err));
+    const enum atl_code left = storage_bin_volume_find(storage, from, err);
     if (left == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id, to->name);
     return left == ATL_E_ABSENT ? rename_parts(storage, from, to, true, err) : left;
@@ -241,8 +243,8 @@ static enum atl_code relink_layer(struct chain *chain, size_t at, const char *pa
     return fsync(link->fd) == 0 ? ATL_OK : files_fail(err, "cannot write", link->layer.device.file);
 }
 
-enum atl_code storage_kept_relink(const struct storage_definition *storage,
-                                  const struct storage_volume *volume, struct atl_error *err)
+enum atl_code storage_bin_volume_relink(const struct storage_definition *storage,
+                                        const struct storage_volume *volume, struct atl_error *err)
 {
     CHAIN_AT_EXIT struct chain chain = {0};
     if (volume->format != STORAGE_QCOW2 || volume->base)
@@ -255,7 +257,8 @@ enum atl_code storage_kept_relink(const struct storage_definition *storage,
 
 /* --- locks --- */
 
-enum atl_code storage_kept_lock(const char *name, struct storage_kept_lock *ret_lock, struct atl_error *err)
+enum atl_code storage_bin_volume_lock(const char *name, struct storage_bin_volume_lock *ret_lock,
+                                      struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_tries(6000, 20 * ATL_MS);
     ret_lock->path = atl_format("%s/storage-agent/bin:%s", storage_process_run_dir(), name);
@@ -267,7 +270,7 @@ enum atl_code storage_kept_lock(const char *name, struct storage_kept_lock *ret_
                : atl_fail(err, ATL_E_UNAVAILABLE, NULL, "an earlier change of '%s' still runs", name);
 }
 
-void storage_kept_unlock(struct storage_kept_lock *lock)
+void storage_bin_volume_unlock(struct storage_bin_volume_lock *lock)
 {
     if (lock->path == NULL)
         return;

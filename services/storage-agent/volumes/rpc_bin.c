@@ -1,10 +1,10 @@
-/* The methods of kept.proto. */
+/* The methods of bin.proto. */
 #include "atoll/bin/v1/record.msg.h"
-#include "atoll/storage/v1/kept.msg.h"
+#include "atoll/storage/v1/bin.msg.h"
 #include "bus/handlers.h"
 #include "content/alias.h"
 #include "drivers/bin.h"
-#include "drivers/kept.h"
+#include "drivers/bin_volume.h"
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 #include "transfer/copy_job.h"
@@ -54,7 +54,7 @@ static void examine_volume(struct storage_job *job)
         job->code = job->driver->read_usage(job->storage, &usage, &job->err);
     if (job->code != ATL_OK)
         return;
-    const enum atl_code code = storage_kept_find(job->storage, &job->volume, &job->err);
+    const enum atl_code code = storage_bin_volume_find(job->storage, &job->volume, &job->err);
     pb_bin_volume_facts_set_is_missing(facts, code == ATL_E_ABSENT);
     job->code = facts->is_missing ? ATL_OK : code;
     if (code != ATL_OK)
@@ -62,7 +62,7 @@ static void examine_volume(struct storage_job *job)
 
     const uint64_t taken = usage.used_bytes;
     pb_bin_volume_facts_set_is_foreign(facts, storage_alias_find(job, op->aliases) != NULL);
-    pb_bin_volume_facts_set_can_rename(facts, storage_kept_can_rename(job->storage, &job->volume));
+    pb_bin_volume_facts_set_can_rename(facts, storage_bin_volume_can_rename(job->storage, &job->volume));
     pb_bin_volume_facts_set_wipes(facts, usage.wipes || storage_settings(job->storage)->saferemove);
     pb_bin_volume_facts_set_copy_shares_blocks(
         facts, job->storage->type->shares_blocks || (storage_access_of(job->storage) == STORAGE_SUBVOLUMES &&
@@ -114,22 +114,22 @@ static void rpc_examine(struct storage_agent *agent, struct atl_request *request
 
 /* --- the renames --- */
 
-struct kept_op {
-    const Atoll__Storage__V1__KeptRequest *in;
-    Atoll__Storage__V1__KeptReply *reply;
+struct bin_op {
+    const Atoll__Storage__V1__BinRequest *in;
+    Atoll__Storage__V1__BinReply *reply;
     struct storage_volume kept;
     bool is_in_use; /* a guest names job->volume */
-    enum atl_code (*act)(struct storage_job *job, const struct kept_op *op);
+    enum atl_code (*act)(struct storage_job *job, const struct bin_op *op);
 };
 
-static enum atl_code move_in(struct storage_job *job, const struct kept_op *op)
+static enum atl_code move_in(struct storage_job *job, const struct bin_op *op)
 {
     bool existed = false;
     if (op->is_in_use)
-        return storage_kept_find(job->storage, &op->kept, &job->err);
-    const enum atl_code code = storage_kept_rename(job->storage, &job->volume, &op->kept, &job->err);
+        return storage_bin_volume_find(job->storage, &op->kept, &job->err);
+    const enum atl_code code = storage_bin_volume_rename(job->storage, &job->volume, &op->kept, &job->err);
     if (code == ATL_E_EXISTS) /* the volume is in the bin, and another one has its old name */
-        return storage_kept_find(job->storage, &op->kept, &job->err);
+        return storage_bin_volume_find(job->storage, &op->kept, &job->err);
     if (code != ATL_E_UNIMPLEMENTED || op->in->volume->place != NULL)
         return code;
     ATL_TRY(job->driver->remove(job->storage, &job->volume, &existed, &job->err));
@@ -137,10 +137,10 @@ static enum atl_code move_in(struct storage_job *job, const struct kept_op *op)
                     atl_bin_fate_to_text(ATL_BIN_CANNOT_RENAME));
 }
 
-static enum atl_code move_out(struct storage_job *job, const struct kept_op *op)
+static enum atl_code move_out(struct storage_job *job, const struct bin_op *op)
 {
-    ATL_TRY(storage_kept_rename(job->storage, &op->kept, &job->volume, &job->err));
-    return storage_kept_relink(job->storage, &job->volume, &job->err);
+    ATL_TRY(storage_bin_volume_rename(job->storage, &op->kept, &job->volume, &job->err));
+    return storage_bin_volume_relink(job->storage, &job->volume, &job->err);
 }
 
 /* Returns the volume's own name with the id of its new owner, without the base of a linked clone. */
@@ -156,21 +156,21 @@ static const char *renumber_volume(const struct storage_volume *volume, uint32_t
 }
 
 /* Errors: ATL_E_EXISTS. */
-static enum atl_code check_free(struct storage_job *job, const struct kept_op *op,
+static enum atl_code check_free(struct storage_job *job, const struct bin_op *op,
                                 const struct storage_volume *volume)
 {
     for (size_t i = 0; i < op->in->n_taken; i++)
         if (atl_volid_same(op->in->taken[i], storage_volume_to_text(volume, &job->arena)))
             return ATL_E_EXISTS;
-    const enum atl_code code = storage_kept_find(job->storage, volume, &job->err);
+    const enum atl_code code = storage_bin_volume_find(job->storage, volume, &job->err);
     return code == ATL_E_ABSENT ? ATL_OK : code ?: ATL_E_EXISTS;
 }
 
-static enum atl_code find_place(struct storage_job *job, const struct kept_op *op)
+static enum atl_code find_place(struct storage_job *job, const struct bin_op *op)
 {
     struct storage_volume place;
     struct storage_volume base;
-    ATL_TRY(storage_kept_find(job->storage, &op->kept, &job->err));
+    ATL_TRY(storage_bin_volume_find(job->storage, &op->kept, &job->err));
     ATL_TRY(storage_volume_parse(renumber_volume(&job->volume, op->in->vmid, &job->arena), NULL, &place,
                                  &job->err));
     enum atl_code code = check_free(job, op, &place);
@@ -189,41 +189,41 @@ static enum atl_code find_place(struct storage_job *job, const struct kept_op *o
     if (op->in->volume->parent != NULL) {
         const struct storage_volume clone = place;
         ATL_TRY(storage_volume_parse_name(op->in->volume->parent, NULL, &base, &job->err));
-        ATL_TRY(storage_kept_find(job->storage, &base, &job->err));
+        ATL_TRY(storage_bin_volume_find(job->storage, &base, &job->err));
         ATL_TRY(storage_volume_link(&base, &clone, &place, &job->err));
     }
-    pb_storage_kept_reply_set_place(op->reply, storage_volume_to_text(&place, &job->arena));
+    pb_storage_bin_reply_set_place(op->reply, storage_volume_to_text(&place, &job->arena));
     return ATL_OK;
 }
 
 /* The request of a killed task may still run when the next task sends its own. */
 static void act_under_lock(struct storage_job *job)
 {
-    const struct kept_op *op = job->extra;
-    ATL_CLEANUP(storage_kept_unlock) struct storage_kept_lock lock = {0};
-    job->code = storage_kept_lock(op->kept.file, &lock, &job->err);
+    const struct bin_op *op = job->extra;
+    ATL_CLEANUP(storage_bin_volume_unlock) struct storage_bin_volume_lock lock = {0};
+    job->code = storage_bin_volume_lock(op->kept.file, &lock, &job->err);
     if (job->code == ATL_OK)
         job->code = job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK)
         job->code = op->act(job, op);
 }
 
-static void start_kept_job(struct storage_agent *agent, struct atl_request *request, struct kept_op given,
-                           const char *volid)
+static void start_bin_job(struct storage_agent *agent, struct atl_request *request, struct bin_op given,
+                          const char *volid)
 {
     struct storage_job *job = storage_job_new(agent, request, &given.in->base, NULL);
     if (job == NULL)
         return;
-    struct kept_op *op = atl_arena_copy(&job->arena, &given, sizeof given);
+    struct bin_op *op = atl_arena_copy(&job->arena, &given, sizeof given);
     if (storage_job_volume(job, NULL, volid, "volid") == ATL_OK)
-        job->code = storage_kept_volume(op->in->volume, &op->kept, &job->err);
+        job->code = storage_bin_volume_of(op->in->volume, &op->kept, &job->err);
     if (job->code == ATL_E_ABSENT) /* the volume is not missing: its storage may return */
         job->code = job->err.code = ATL_E_STATE;
     if (job->code != ATL_OK) {
         storage_job_fail(job);
         return;
     }
-    op->reply = pb_storage_kept_reply_new(&job->arena);
+    op->reply = pb_storage_bin_reply_new(&job->arena);
     op->is_in_use = op->act == move_in && storage_job_find_use(job, true) != NULL;
     if (op->act == move_in && !op->is_in_use)
         storage_copies_stop_streams(agent->copies, &job->volume, NULL);
@@ -233,28 +233,28 @@ static void start_kept_job(struct storage_agent *agent, struct atl_request *requ
 }
 
 static void rpc_move_in(struct storage_agent *agent, struct atl_request *request,
-                        const Atoll__Storage__V1__KeptRequest *in)
+                        const Atoll__Storage__V1__BinRequest *in)
 {
-    start_kept_job(agent, request, (struct kept_op){.in = in, .act = move_in},
-                   in->volume->place ?: in->volume->volid);
+    start_bin_job(agent, request, (struct bin_op){.in = in, .act = move_in},
+                  in->volume->place ?: in->volume->volid);
 }
 
 static void rpc_find_place(struct storage_agent *agent, struct atl_request *request,
-                           const Atoll__Storage__V1__KeptRequest *in)
+                           const Atoll__Storage__V1__BinRequest *in)
 {
-    start_kept_job(agent, request, (struct kept_op){.in = in, .act = find_place}, in->volume->volid);
+    start_bin_job(agent, request, (struct bin_op){.in = in, .act = find_place}, in->volume->volid);
 }
 
 static void rpc_move_out(struct storage_agent *agent, struct atl_request *request,
-                         const Atoll__Storage__V1__KeptRequest *in)
+                         const Atoll__Storage__V1__BinRequest *in)
 {
-    start_kept_job(agent, request, (struct kept_op){.in = in, .act = move_out}, in->volume->place ?: "");
+    start_bin_job(agent, request, (struct bin_op){.in = in, .act = move_out}, in->volume->place ?: "");
 }
 
-ATL_HANDLERS(storage_v1_KeptVolumes, struct storage_agent, .Examine = rpc_examine, .MoveIn = rpc_move_in,
+ATL_HANDLERS(storage_v1_BinVolumes, struct storage_agent, .Examine = rpc_examine, .MoveIn = rpc_move_in,
              .FindPlace = rpc_find_place, .MoveOut = rpc_move_out);
 
-void storage_serve_kept(struct storage_agent *agent)
+void storage_serve_bin(struct storage_agent *agent)
 {
-    ATL_SERVE(agent->bus, storage_v1_KeptVolumes, agent);
+    ATL_SERVE(agent->bus, storage_v1_BinVolumes, agent);
 }
