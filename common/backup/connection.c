@@ -28,7 +28,7 @@ static int on_tls_output(BIO *bio, const char *bytes, int size)
     return size;
 }
 
-static long on_tls_control(ATL_UNUSED BIO *bio, int command, ATL_UNUSED long number, ATL_UNUSED void *pointer)
+static long on_tls_control(BIO *, int command, long, void *)
 {
     return command == BIO_CTRL_FLUSH;
 }

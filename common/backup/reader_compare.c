@@ -15,8 +15,8 @@ static void archive_done(struct atl_pbs_archive *archive)
     atl_pbs_index_done(&archive->index);
 }
 
-static enum atl_code load_present(void *context, struct atl_pbs_chunk *chunk,
-                                  ATL_UNUSED struct atl_pbs_packer *packer, struct atl_error *err)
+static enum atl_code load_present(void *context, struct atl_pbs_chunk *chunk, struct atl_pbs_packer *,
+                                  struct atl_error *err)
 {
     struct compare_op *op = context;
     const struct atl_pbs_archive *archive = op->archive;
@@ -35,8 +35,8 @@ static enum atl_code load_present(void *context, struct atl_pbs_chunk *chunk,
     return ATL_OK;
 }
 
-static enum atl_code judge_present(void *context, struct atl_pbs_chunk *chunk,
-                                   ATL_UNUSED struct atl_pbs_packer *packer, ATL_UNUSED struct atl_error *err)
+static enum atl_code judge_present(void *context, struct atl_pbs_chunk *chunk, struct atl_pbs_packer *,
+                                   struct atl_error *)
 {
     struct compare_op *op = context;
     op->differs[chunk->item] =

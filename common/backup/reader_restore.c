@@ -102,8 +102,8 @@ static enum atl_code load_chunk(void *context, struct atl_pbs_chunk *chunk, stru
     return code;
 }
 
-static enum atl_code store_chunk(void *context, struct atl_pbs_chunk *chunk,
-                                 ATL_UNUSED struct atl_pbs_packer *packer, struct atl_error *err)
+static enum atl_code store_chunk(void *context, struct atl_pbs_chunk *chunk, struct atl_pbs_packer *,
+                                 struct atl_error *err)
 {
     struct restore_op *op = context;
     const size_t position = op->batch[chunk->item].position;

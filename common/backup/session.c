@@ -58,7 +58,7 @@ static struct call *find_call(nghttp2_session *http, int32_t stream)
 }
 
 static int on_header(nghttp2_session *http, const nghttp2_frame *frame, nghttp2_rcbuf *name,
-                     nghttp2_rcbuf *value, ATL_UNUSED uint8_t flags, ATL_UNUSED void *context)
+                     nghttp2_rcbuf *value, uint8_t, void *)
 {
     struct call *call = find_call(http, frame->hd.stream_id);
     if (call && strcmp((const char *)nghttp2_rcbuf_get_buf(name).base, ":status") == 0)
@@ -66,8 +66,7 @@ static int on_header(nghttp2_session *http, const nghttp2_frame *frame, nghttp2_
     return 0;
 }
 
-static int on_data(nghttp2_session *http, ATL_UNUSED uint8_t flags, int32_t stream, const uint8_t *bytes,
-                   size_t size, ATL_UNUSED void *context)
+static int on_data(nghttp2_session *http, uint8_t, int32_t stream, const uint8_t *bytes, size_t size, void *)
 {
     struct call *call = find_call(http, stream);
     if (!call || call->too_large)
@@ -81,7 +80,7 @@ static int on_data(nghttp2_session *http, ATL_UNUSED uint8_t flags, int32_t stre
     return 0;
 }
 
-static int on_frame(nghttp2_session *http, const nghttp2_frame *frame, ATL_UNUSED void *context)
+static int on_frame(nghttp2_session *http, const nghttp2_frame *frame, void *)
 {
     bool is_reply = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA;
     struct call *call = is_reply ? find_call(http, frame->hd.stream_id) : NULL;
@@ -93,7 +92,7 @@ static int on_frame(nghttp2_session *http, const nghttp2_frame *frame, ATL_UNUSE
     return 0;
 }
 
-static int on_stream_close(nghttp2_session *http, int32_t stream, ATL_UNUSED uint32_t code, void *context)
+static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t, void *context)
 {
     struct atl_pbs_session *session = context;
     struct call *call = find_call(http, stream);
@@ -111,17 +110,13 @@ static int on_stream_close(nghttp2_session *http, int32_t stream, ATL_UNUSED uin
     return 0;
 }
 
-static ssize_t on_frame_size(ATL_UNUSED nghttp2_session *http, ATL_UNUSED uint8_t type,
-                             ATL_UNUSED int32_t stream, ATL_UNUSED int32_t session_window,
-                             ATL_UNUSED int32_t stream_window, ATL_UNUSED uint32_t frame_max,
-                             ATL_UNUSED void *context)
+static ssize_t on_frame_size(nghttp2_session *, uint8_t, int32_t, int32_t, int32_t, uint32_t, void *)
 {
     return SENT_FRAME_BYTES; /* the library lowers it to the limits of the peer */
 }
 
-static ssize_t on_body_wanted(nghttp2_session *http, int32_t stream, ATL_UNUSED uint8_t *bytes, size_t size,
-                              uint32_t *flags, ATL_UNUSED nghttp2_data_source *source,
-                              ATL_UNUSED void *context)
+static ssize_t on_body_wanted(nghttp2_session *http, int32_t stream, uint8_t *, size_t size, uint32_t *flags,
+                              nghttp2_data_source *, void *)
 {
     const struct call *call = find_call(http, stream);
     if (!call)
@@ -132,7 +127,7 @@ static ssize_t on_body_wanted(nghttp2_session *http, int32_t stream, ATL_UNUSED 
 }
 
 static int on_body_send(nghttp2_session *http, nghttp2_frame *frame, const uint8_t *header, size_t size,
-                        ATL_UNUSED nghttp2_data_source *source, void *context)
+                        nghttp2_data_source *, void *context)
 {
     struct atl_pbs_connection *connection = ((struct atl_pbs_session *)context)->connection;
     struct call *call = find_call(http, frame->hd.stream_id);

@@ -5,10 +5,8 @@
 #include "bus/handlers.h"
 #include "bus/internal.h"
 
-static void handle_ping(struct atl_bus *bus, struct atl_request *request,
-                        const Atoll__Bus__V1__PingRequest *in)
+static void handle_ping(struct atl_bus *bus, struct atl_request *request, const Atoll__Bus__V1__PingRequest *)
 {
-    (void)in;
     Atoll__Bus__V1__PingReply reply = pb_bus_ping_reply();
     reply.service = bus->service;
     reply.node = bus->node;

@@ -83,9 +83,8 @@ static void send_verdict(const struct bus_listener *listener, const struct atl_b
                         ZMQ_DONTWAIT | (i + 1 < ATL_COUNT(parts) ? ZMQ_SNDMORE : 0)) >= 0;
 }
 
-static void zap_ready(void *user, unsigned int events)
+static void zap_ready(void *user, unsigned int)
 {
-    (void)events;
     struct bus_listener *listener = user;
     zmq_msg_t frames[ATL_BUS_ZAP_PARTS];
     struct atl_bus_bytes parts[ATL_BUS_ZAP_PARTS] = {{0}};
@@ -113,9 +112,8 @@ static void zap_ready(void *user, unsigned int events)
 
 /* --- receiving --- */
 
-static void listener_ready(void *user, unsigned int events)
+static void listener_ready(void *user, unsigned int)
 {
-    (void)events;
     struct bus_listener *listener = user;
     zmq_msg_t parts[3];
     int count = atl_bus_receive(listener->router, parts);

@@ -159,9 +159,8 @@ static bool receive_one(struct atl_bus_peer *peer)
     return count > 0;
 }
 
-static void peer_ready(void *user, unsigned int events)
+static void peer_ready(void *user, unsigned int)
 {
-    (void)events;
     (void)receive_one(user);
 }
 

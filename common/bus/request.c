@@ -153,9 +153,8 @@ void atl_request_warn(struct atl_request *request, const char *format, ...)
     request->warning_count++;
 }
 
-static void free_frame(void *bytes, void *hint)
+static void free_frame(void *bytes, void *)
 {
-    (void)hint;
     free(bytes);
 }
 

@@ -36,9 +36,8 @@ static void grow_methods(struct atl_bus *bus)
     free(old);
 }
 
-static void answer_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void answer_index(struct atl_request *request, const ProtobufCMessage *, void *)
 {
-    (void)input, (void)user;
     atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
 }
 
@@ -152,9 +151,8 @@ void atl_bus_port_message(struct atl_bus_port *port, const struct atl_bus_identi
     atl_bus_arena_release(port->bus, arena);
 }
 
-static void port_ready(void *user, unsigned int events)
+static void port_ready(void *user, unsigned int)
 {
-    (void)events;
     struct atl_bus_port *port = user;
     zmq_msg_t parts[3];
     int count = atl_bus_receive(port->socket, parts);

@@ -320,9 +320,8 @@ void atl_bus_subscriber_message(struct bus_subscriber *subscriber, zmq_msg_t *to
         handle_event(subscriber, zmq_msg_data(frame), zmq_msg_size(frame));
 }
 
-static void subscriber_ready(void *user, unsigned int events)
+static void subscriber_ready(void *user, unsigned int)
 {
-    (void)events;
     struct bus_subscriber *subscriber = user;
     zmq_msg_t parts[3];
     if (atl_bus_receive(subscriber->socket, parts) == 2)

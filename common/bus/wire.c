@@ -236,9 +236,8 @@ static void monitor_drain(struct bus_monitor *monitor)
     }
 }
 
-static void monitor_ready(void *user, unsigned int events)
+static void monitor_ready(void *user, unsigned int)
 {
-    (void)events;
     struct bus_monitor *monitor = user;
     monitor->busy = true;
     monitor_drain(monitor);

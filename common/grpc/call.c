@@ -159,9 +159,8 @@ ssize_t atl_grpc_call_read_out(struct atl_grpc_call *call, uint8_t *to, size_t c
 }
 
 static ssize_t read_out(nghttp2_session *session, int32_t stream_id, uint8_t *to, size_t capacity,
-                        uint32_t *flags, nghttp2_data_source *source, void *user)
+                        uint32_t *flags, nghttp2_data_source *source, void *)
 {
-    (void)user;
     (void)source; /* the call may have been freed, so look it up through the stream */
     struct atl_grpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
     if (call == NULL)

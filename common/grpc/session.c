@@ -8,9 +8,8 @@ static struct atl_grpc_call *call_of(nghttp2_session *session, int32_t stream_id
     return stream_id != 0 ? nghttp2_session_get_stream_user_data(session, stream_id) : NULL;
 }
 
-static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, void *)
 {
-    (void)user;
     if (frame->hd.type != NGHTTP2_HEADERS)
         return 0;
     struct atl_grpc_call *call = call_of(session, frame->hd.stream_id);
@@ -21,9 +20,8 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
 
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
-                     size_t name_length, const uint8_t *value, size_t value_length, uint8_t flags, void *user)
+                     size_t name_length, const uint8_t *value, size_t value_length, uint8_t, void *user)
 {
-    (void)flags;
     struct atl_grpc_conn *conn = user;
     struct atl_grpc_call *call = call_of(session, frame->hd.stream_id);
     if (call == NULL || frame->hd.type != NGHTTP2_HEADERS)
@@ -41,10 +39,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+static int on_frame_recv(nghttp2_session *, const nghttp2_frame *frame, void *user)
 {
     struct atl_grpc_conn *conn = user;
-    (void)session;
     if (frame->hd.type == NGHTTP2_SETTINGS && !(frame->hd.flags & NGHTTP2_FLAG_ACK) &&
         conn->state == ATL_GRPC_SETTLING && !conn->lost) {
         atl_timer_free(conn->timer);
@@ -61,10 +58,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
  * The message callback may cancel the call or free the channel. Freeing is deferred, and a dead call receives
  * no further messages.
  */
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *bytes,
-                   size_t size, void *user)
+static int on_data(nghttp2_session *session, uint8_t, int32_t stream_id, const uint8_t *bytes, size_t size,
+                   void *user)
 {
-    (void)flags;
     struct atl_grpc_conn *conn = user;
     struct atl_grpc_call *call = call_of(session, stream_id);
     if (call != NULL)
@@ -105,10 +101,9 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
 }
 
 /* A request that could not be sent, because the connection closes. */
-static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *frame, int error, void *user)
+static int on_frame_not_send(nghttp2_session *session, const nghttp2_frame *frame, int, void *user)
 {
     (void)session; /* the session has no stream for the request yet */
-    (void)error;
     struct atl_grpc_conn *conn = user;
     if (frame->hd.type != NGHTTP2_HEADERS)
         return 0;

@@ -75,11 +75,10 @@ static void handle_reply(struct atl_watchdog *watchdog, const struct atl_watchdo
         watchdog->fn(watchdog->user);
 }
 
-static void on_readable(void *user, unsigned int events)
+static void on_readable(void *user, unsigned int)
 {
     struct atl_watchdog *watchdog = user;
     struct atl_watchdog_answer answer = {0};
-    (void)events;
     ssize_t size = recv(watchdog->fd, &answer, sizeof answer, MSG_DONTWAIT);
     if (size >= (ssize_t)sizeof answer && answer.magic == ATL_WATCHDOG_MAGIC) {
         answer.text[sizeof answer.text - 1] = '\0';

@@ -92,7 +92,7 @@ static int on_certificate(X509_STORE_CTX *store, void *user)
     return 0;
 }
 
-static CURLcode on_tls_context(ATL_UNUSED CURL *curl, void *context, void *client)
+static CURLcode on_tls_context(CURL *, void *context, void *client)
 {
     LIBSSL(SSL_CTX_set_cert_verify_callback)(context, on_certificate, client);
     return CURLE_OK;
@@ -150,8 +150,7 @@ static bool is_checked_by_name(const struct atl_http_client *client)
            client->proxy != NULL;
 }
 
-static curl_socket_t on_open_socket(void *user, ATL_UNUSED curlsocktype purpose,
-                                    struct curl_sockaddr *address)
+static curl_socket_t on_open_socket(void *user, curlsocktype, struct curl_sockaddr *address)
 {
     struct atl_http_client *client = user;
     const struct atl_http_policy *policy = &client->policy;
@@ -214,7 +213,7 @@ static void read_status(struct atl_http_client *client)
     client->reply.length = length;
 }
 
-static size_t on_head_line(const char *bytes, ATL_UNUSED size_t one, size_t size, void *user)
+static size_t on_head_line(const char *bytes, size_t, size_t size, void *user)
 {
     struct atl_http_client *client = user;
     struct atl_http_reply *reply = &client->reply;
@@ -232,7 +231,7 @@ static size_t on_head_line(const char *bytes, ATL_UNUSED size_t one, size_t size
     return size;
 }
 
-static size_t on_body(const char *bytes, ATL_UNUSED size_t one, size_t size, void *user)
+static size_t on_body(const char *bytes, size_t, size_t size, void *user)
 {
     struct atl_http_client *client = user;
     const struct atl_http_call *call = client->call;
@@ -249,8 +248,7 @@ static size_t on_body(const char *bytes, ATL_UNUSED size_t one, size_t size, voi
     return client->failure.code == ATL_OK ? size : 0;
 }
 
-static int on_progress(void *user, ATL_UNUSED curl_off_t to_get, ATL_UNUSED curl_off_t got,
-                       ATL_UNUSED curl_off_t to_send, curl_off_t sent)
+static int on_progress(void *user, curl_off_t, curl_off_t, curl_off_t, curl_off_t sent)
 {
     const struct atl_http_client *client = user;
     const struct atl_http_upload *upload = client->call->upload;

@@ -55,12 +55,8 @@ struct parse_op {
     struct atl_error error;
 };
 
-static void on_document_type(void *context, const xmlChar *name, const xmlChar *external,
-                             const xmlChar *system)
+static void on_document_type(void *context, const xmlChar *, const xmlChar *, const xmlChar *)
 {
-    (void)name;
-    (void)external;
-    (void)system;
     xmlParserCtxt *parser = context;
     struct parse_op *op = parser->_private;
     (void)atl_fail(&op->error, ATL_E_INVALID, NULL, "line %d: a DOCTYPE is not allowed",

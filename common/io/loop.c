@@ -468,9 +468,8 @@ void atl_loop_step(struct atl_loop *loop, atl_ns wait_ns)
     free_dead_watches(loop);
 }
 
-static void on_signal(void *user, unsigned int events)
+static void on_signal(void *user, unsigned int)
 {
-    (void)events;
     struct atl_loop *loop = user;
     struct signalfd_siginfo info;
     if (read(loop->signal_fd, &info, sizeof info) == (ssize_t)sizeof info)

@@ -120,9 +120,8 @@ void atl_pool_collect(struct atl_pool *pool, size_t allowed)
     }
 }
 
-static void on_finished(void *user, unsigned int events)
+static void on_finished(void *user, unsigned int)
 {
-    (void)events;
     atl_pool_collect(user, SIZE_MAX);
 }
 

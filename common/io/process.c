@@ -339,9 +339,8 @@ void atl_process_signal(struct atl_process *process, int signal)
         (void)kill(-process->pid, signal); /* not reaped yet, so the pid cannot have been reused */
 }
 
-static void on_end(void *user, unsigned int events)
+static void on_end(void *user, unsigned int)
 {
-    (void)events;
     struct atl_process *process = user;
     siginfo_t info = {0};
     if (waitid(P_PID, (id_t)process->pid, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
@@ -384,9 +383,8 @@ static void on_cancel_check(void *user)
 
 /* --- pipes --- */
 
-static void on_output(void *user, unsigned int events)
+static void on_output(void *user, unsigned int)
 {
-    (void)events;
     struct pipe_end *end = user;
     struct atl_process *process = end->process;
     if (end->consume != NULL) {
@@ -414,9 +412,8 @@ static void on_output(void *user, unsigned int events)
     end->buf.data[end->buf.length] = '\0';
 }
 
-static void on_input(void *user, unsigned int events)
+static void on_input(void *user, unsigned int)
 {
-    (void)events;
     struct pipe_end *end = user;
     struct atl_process *process = end->process;
     size_t remaining = end->buf.length - process->input_done;

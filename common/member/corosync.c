@@ -66,29 +66,16 @@ static void on_quorum(quorum_handle_t handle, uint32_t quorate, struct quorum_ri
 
 /* libquorum defines this signature. */
 /* NOLINTNEXTLINE(readability-function-size) */
-static void on_nodes(quorum_handle_t handle, struct quorum_ring_id ring, uint32_t count, const uint32_t *list,
-                     uint32_t joined_count, const uint32_t *joined, uint32_t left_count, const uint32_t *left)
+static void on_nodes(quorum_handle_t handle, struct quorum_ring_id, uint32_t, const uint32_t *, uint32_t,
+                     const uint32_t *, uint32_t, const uint32_t *)
 {
     (void)handle; /* on_quorum() follows within milliseconds with the same data */
-    (void)ring;
-    (void)count;
-    (void)list;
-    (void)joined_count;
-    (void)joined;
-    (void)left_count;
-    (void)left;
 }
 
-static void on_config(cmap_handle_t handle, cmap_track_handle_t track, int32_t event, const char *key,
-                      struct cmap_notify_value now, struct cmap_notify_value before, void *user)
+static void on_config(cmap_handle_t, cmap_track_handle_t, int32_t, const char *, struct cmap_notify_value,
+                      struct cmap_notify_value, void *user)
 {
     struct member_thread *self = user;
-    (void)handle;
-    (void)track;
-    (void)event;
-    (void)key;
-    (void)now;
-    (void)before;
     self->config_changed = true;
 }
 

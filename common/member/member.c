@@ -70,11 +70,10 @@ static void update_membership(struct atl_members *members)
         members->fn(&members->now, members->user);
 }
 
-static void on_wake(void *user, unsigned int events)
+static void on_wake(void *user, unsigned int)
 {
     struct atl_members *members = user;
     uint64_t count = 0;
-    (void)events;
     if (read(members->wake_fd, &count, sizeof count) == (ssize_t)sizeof count)
         update_membership(members);
 }

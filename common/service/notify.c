@@ -25,9 +25,8 @@ static Atoll__Notification__V1__Message to_message(struct atl_bus *bus,
     return message;
 }
 
-static void on_queued(const struct atl_reply *reply, void *user)
+static void on_queued(const struct atl_reply *reply, void *)
 {
-    (void)user;
     if (reply->code != ATL_OK)
         atl_log(ATL_WARNING, "notification-lost", "cannot queue a notification: %s", reply->error.text);
 }

@@ -26,8 +26,7 @@ struct atl_periodic {
     struct periodic_method methods[];
 };
 
-static void on_periodic_end(ATL_UNUSED const ProtobufCMessage *output, const struct atl_error *error,
-                            void *user)
+static void on_periodic_end(const ProtobufCMessage *, const struct atl_error *error, void *user)
 {
     struct periodic_method *method = user;
     method->is_running = false;

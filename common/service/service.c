@@ -170,9 +170,8 @@ static void announce_ready(struct instance *instance)
 }
 
 /* Runs twice per WatchdogSec, so that systemd detects a blocked loop. */
-static void notify_systemd_watchdog(void *user)
+static void notify_systemd_watchdog(void *)
 {
-    (void)user;
     atl_notify("WATCHDOG=1");
 }
 

@@ -248,9 +248,8 @@ static void on_process_end(const struct atl_process_end *end, void *user)
     finish_task(task, ATL_OUTCOME_INTERRUPTED, reason);
 }
 
-static void on_adopted_end(void *user, unsigned int events)
+static void on_adopted_end(void *user, unsigned int)
 {
-    (void)events;
     struct task *task = user;
     atl_watch_free(task->watch);
     task->watch = NULL;

@@ -70,9 +70,8 @@ static void on_idle(void *user)
     reset(standby);
 }
 
-static void on_early_end(const struct atl_process_end *end, void *user)
+static void on_early_end(const struct atl_process_end *, void *user)
 {
-    (void)end;
     struct atl_standby *standby = user;
     standby->process = NULL;
     reset(standby);

@@ -103,9 +103,8 @@ const char *atl_task_state_dir(const struct atl_task *task)
     return task->state_dir;
 }
 
-const atomic_bool *atl_task_cancel(const struct atl_task *task)
+const atomic_bool *atl_task_cancel(const struct atl_task *)
 {
-    (void)task;
     return &stop_requested;
 }
 
@@ -342,9 +341,8 @@ const char *atl_task_read_note(const struct atl_task *task, const char *upid, co
 
 /* --- the process --- */
 
-static void on_term(int signal)
+static void on_term(int)
 {
-    (void)signal;
     if (!stop_requested)
         (void)alarm(STOP_SECONDS); /* SIGALRM terminates a worker that ignores the flag */
     stop_requested = true;

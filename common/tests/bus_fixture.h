@@ -47,24 +47,21 @@ static inline void echo(struct atl_request *request, const ProtobufCMessage *inp
     atl_request_reply(request, input);
 }
 
-static inline void count_cancel(struct atl_request *request, void *user)
+static inline void count_cancel(struct atl_request *, void *user)
 {
-    (void)request;
     struct fixture *f = user;
     f->cancelled++;
 }
 
-static inline void hold(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static inline void hold(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct fixture *f = user;
     f->held[f->held_count++] = request;
     atl_request_on_cancel(request, count_cancel, f);
 }
 
-static inline void count(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static inline void count(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct fixture *f = user;
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     output.has_sequence = 1;
@@ -72,10 +69,8 @@ static inline void count(struct atl_request *request, const ProtobufCMessage *in
     atl_request_reply(request, &output.base);
 }
 
-static inline void reply_with_user(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static inline void reply_with_user(struct atl_request *request, const ProtobufCMessage *, void *)
 {
-    (void)input;
-    (void)user;
     const struct atl_principal *principal = atl_request_principal(request);
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     output.topic =
@@ -84,11 +79,10 @@ static inline void reply_with_user(struct atl_request *request, const ProtobufCM
 }
 
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */
-static inline enum atl_code admit(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+static inline enum atl_code admit(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *,
                                   const uint8_t *assertion, size_t size, struct atl_arena *arena,
                                   struct atl_principal *principal, struct atl_error *err)
 {
-    (void)input;
     const struct fixture *f = self;
     if (rpc->perm != NULL && rpc->perm->world)
         return ATL_OK;
@@ -161,11 +155,8 @@ static inline int setup(void **state)
     return 0;
 }
 
-static inline int remove_one(const char *path, const struct stat *status, int kind, struct FTW *where)
+static inline int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status;
-    (void)kind;
-    (void)where;
     return remove(path);
 }
 

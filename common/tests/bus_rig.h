@@ -51,11 +51,8 @@ static inline void rig_open(struct rig *rig)
     }
 }
 
-static inline int rig_remove(const char *path, const struct stat *status, int kind, struct FTW *where)
+static inline int rig_remove(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status;
-    (void)kind;
-    (void)where;
     return remove(path);
 }
 

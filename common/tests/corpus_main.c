@@ -5,9 +5,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void recorded_inputs_reach_their_fixed_point(void **state)
+static void recorded_inputs_reach_their_fixed_point(void **)
 {
-    (void)state;
     const char *top = getenv("ATL_SOURCE_DIR");
     char folder[512];
     (void)snprintf(folder, sizeof folder, "%s/common/tests/corpus/%s", top != NULL ? top : ".", ATL_CORPUS);

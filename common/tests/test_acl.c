@@ -11,9 +11,8 @@
 static struct atl_arena arena;
 static struct atl_error err;
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -49,9 +48,8 @@ static const char sample[] = "user:a@pve:1:0:Ann:%C3%85:a@b.example:says%3A hi::
                              "acl:0:/vms/100:a@pve:Own:\n"
                              "acl:1:/vms/100:a@pve!ci:PVEVMUser:\n";
 
-static void text_is_read_and_written_back_equal(void **state)
+static void text_is_read_and_written_back_equal(void **)
 {
-    (void)state;
     const struct atl_acl *acl = parse(sample);
     assert_int_equal(acl->user_count, 2);
     assert_string_equal(atl_acl_user(acl, "a@pve")->lastname, "\xc3\x85");
@@ -66,9 +64,8 @@ static void text_is_read_and_written_back_equal(void **state)
     assert_string_equal(once.data, twice.data);
 }
 
-static void bad_lines_are_kept_named_and_give_nothing(void **state)
+static void bad_lines_are_kept_named_and_give_nothing(void **)
 {
-    (void)state;
     const char *text = "user:a@pve:1:0:::::\n"
                        "user:no-realm:1:0:::::\n"
                        "nonsense\n"
@@ -89,9 +86,8 @@ static void bad_lines_are_kept_named_and_give_nothing(void **state)
     assert_int_equal(may(out.data, "ghost@pve", NULL, "/"), 0);
 }
 
-static void a_line_with_a_zero_byte_is_dropped(void **state)
+static void a_line_with_a_zero_byte_is_dropped(void **)
 {
-    (void)state;
     static const char text[] = "ac\r\0l:1:/:x\nuser:a@pve:1:0:::::\n";
     struct atl_warnings warnings = {.arena = &arena};
     const struct atl_acl *acl = atl_acl_parse(text, sizeof text - 1, &arena, &warnings);
@@ -100,9 +96,8 @@ static void a_line_with_a_zero_byte_is_dropped(void **state)
     assert_int_equal(warnings.count, 1);
 }
 
-static void removing_a_user_removes_all_references(void **state)
+static void removing_a_user_removes_all_references(void **)
 {
-    (void)state;
     struct atl_acl *acl = parse(sample);
     atl_acl_remove_user(acl, "a@pve");
     assert_null(atl_acl_token(acl, "a@pve!ci"));
@@ -113,9 +108,8 @@ static void removing_a_user_removes_all_references(void **state)
     assert_int_equal(acl->rule_count, 0);
 }
 
-static void names_are_checked(void **state)
+static void names_are_checked(void **)
 {
-    (void)state;
     static const char *const good[] = {"a@pve", "first.last@pam", "a@b@ad", "x-y_z@my-realm"};
     static const char *const bad[] = {
         "",
@@ -150,9 +144,8 @@ static void names_are_checked(void **state)
 /* --- roles
  * -------------------------------------------------------------------------------------------------- */
 
-static void privileges_and_roles_have_the_names_of_the_manual(void **state)
+static void privileges_and_roles_have_the_names_of_the_manual(void **)
 {
-    (void)state;
     for (size_t i = 0; i < atl_priv_count; i++) {
         assert_true(atl_priv_from_text(atl_priv_names[i]) == (atl_privs)1 << i);
         if (i > 0)
@@ -176,9 +169,8 @@ static void privileges_and_roles_have_the_names_of_the_manual(void **state)
 #define UG   U "group:g:u@pve::\n"
 #define R(n) role(n)
 
-static void paths_inherit_and_the_deepest_wins(void **state)
+static void paths_inherit_and_the_deepest_wins(void **)
 {
-    (void)state;
     assert_true(may(U, "u@pve", NULL, "/") == 0);
     assert_true(may(U "acl:1:/:u@pve:PVEAuditor:\n", "u@pve", NULL, "/vms/100") == R("PVEAuditor"));
     assert_true(may(U "acl:0:/:u@pve:PVEAuditor:\n", "u@pve", NULL, "/vms/100") == 0);
@@ -192,9 +184,8 @@ static void paths_inherit_and_the_deepest_wins(void **state)
     assert_true(may(U "acl:1:/vms/1:u@pve:PVEVMUser:\n", "u@pve", NULL, "/vms/10") == 0);
 }
 
-static void own_rules_win_over_those_of_groups(void **state)
+static void own_rules_win_over_those_of_groups(void **)
 {
-    (void)state;
     assert_true(may(UG "acl:1:/vms:@g:PVEVMAdmin:\n", "u@pve", NULL, "/vms/1") == R("PVEVMAdmin"));
     assert_true(may(UG "acl:1:/vms:@g:PVEVMAdmin:\nacl:1:/vms:u@pve:PVEAuditor:\n", "u@pve", NULL,
                     "/vms/1") == R("PVEAuditor"));
@@ -205,9 +196,8 @@ static void own_rules_win_over_those_of_groups(void **state)
                     "/") == (R("PVESysAdmin") | R("PVEPoolUser")));
 }
 
-static void no_access_removes_all_privileges(void **state)
+static void no_access_removes_all_privileges(void **)
 {
-    (void)state;
     assert_true(
         may(U "acl:1:/:u@pve:Administrator:\nacl:1:/vms/1:u@pve:NoAccess:\n", "u@pve", NULL, "/vms/1") == 0);
     assert_true(may(U "acl:1:/:u@pve:Administrator,NoAccess:\n", "u@pve", NULL, "/vms/1") == 0);
@@ -215,9 +205,8 @@ static void no_access_removes_all_privileges(void **state)
                 R("PVEVMUser"));
 }
 
-static void pools_lend_their_members_rights(void **state)
+static void pools_lend_their_members_rights(void **)
 {
-    (void)state;
     const char *text =
         U "pool:dev::100:local:\nacl:1:/pool/dev:u@pve:PVEVMUser:\nacl:1:/vms/101:u@pve:PVEAuditor:\n";
     assert_true(may(text, "u@pve", NULL, "/vms/100") == R("PVEVMUser"));
@@ -230,9 +219,8 @@ static void pools_lend_their_members_rights(void **state)
                 R("PVEVMUser"));
 }
 
-static void no_access_on_a_pool_closes_its_members(void **state)
+static void no_access_on_a_pool_closes_its_members(void **)
 {
-    (void)state;
 #define POOLS U "token:u@pve!tok:0:1::\npool:a::100:local:\npool:a/b::101::\npool:open::102:local,big:\n"
 #define ALL   POOLS "acl:1:/:u@pve,u@pve!tok:PVEAdmin:\n"
     static const struct {
@@ -264,9 +252,8 @@ static void no_access_on_a_pool_closes_its_members(void **state)
     assert_true(atl_subject_granted_at_site(&who, "/sites/b/vms/102", "/sites/b/pool/open") != 0);
 }
 
-static void tokens_have_their_own_rights_cut_with_the_users(void **state)
+static void tokens_have_their_own_rights_cut_with_the_users(void **)
 {
-    (void)state;
     const char *text = U "token:u@pve!tok:0:1::\ntoken:u@pve!all:0:0::\nacl:1:/:u@pve:PVEAuditor:\n"
                          "acl:1:/vms:u@pve!tok:PVEVMAdmin:\n";
     assert_true(may(text, "u@pve", "tok", "/") == 0);
@@ -282,9 +269,8 @@ static enum atl_code subject(const char *text, const char *user, const char *tok
     return atl_subject_init(&result, parse(text), user, token, now, &arena, &err);
 }
 
-static void users_and_tokens_end(void **state)
+static void users_and_tokens_end(void **)
 {
-    (void)state;
     const char *text = "user:u@pve:1:100:::::\nuser:off@pve:0:0:::::\ntoken:u@pve!tok:50:1::\n";
     assert_int_equal(subject(text, "u@pve", NULL, 99), ATL_OK);
     assert_int_equal(subject(text, "u@pve", NULL, 100), ATL_E_UNAUTHENTICATED);
@@ -333,9 +319,8 @@ static void append_rule(struct atl_buf *text, size_t path, const char *who, unsi
                        case_roles[(rule - 1) % ROLES]);
 }
 
-static void all_small_cases_agree_with_a_slow_reading(void **state)
+static void all_small_cases_agree_with_a_slow_reading(void **)
 {
-    (void)state;
     enum { CHOICES = 2 * ROLES + 1, CASES = CHOICES * CHOICES * CHOICES * CHOICES * CHOICES * CHOICES };
     static const char people[] = UG;
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
@@ -373,9 +358,8 @@ static enum atl_code check(const struct atl_rpc *rpc, const void *input, const c
     return atl_perm_check(rpc->perm, rpc->input, input, &who, &arena, &err);
 }
 
-static void a_method_is_checked_against_its_parameters(void **state)
+static void a_method_is_checked_against_its_parameters(void **)
 {
-    (void)state;
     char dev[] = "dev";
     Atoll__Pool__V1__GetPoolRequest get = ATOLL__POOL__V1__GET_POOL_REQUEST__INIT;
     get.poolid = dev;
@@ -390,9 +374,8 @@ static void a_method_is_checked_against_its_parameters(void **state)
     assert_int_equal(atl_perm_check(NULL, rpc->input, &get.base, NULL, &arena, &err), ATL_E_DENIED);
 }
 
-static void the_realm_is_derived_from_the_user_id(void **state)
+static void the_realm_is_derived_from_the_user_id(void **)
 {
-    (void)state;
     char userid[] = "new@pve";
     Atoll__Access__V1__CreateUserRequest create = ATOLL__ACCESS__V1__CREATE_USER_REQUEST__INIT;
     create.userid = userid;
@@ -403,9 +386,8 @@ static void the_realm_is_derived_from_the_user_id(void **state)
     assert_int_equal(check(rpc, &create, U "acl:1:/access:u@pve:PVEUserAdmin:\n", "u@pve", NULL), ATL_OK);
 }
 
-static void self_admits_the_user_but_not_a_separate_token(void **state)
+static void self_admits_the_user_but_not_a_separate_token(void **)
 {
-    (void)state;
     char userid[] = "u@pve";
     Atoll__Access__V1__ListTokensRequest list = ATOLL__ACCESS__V1__LIST_TOKENS_REQUEST__INIT;
     list.userid = userid;
@@ -416,9 +398,8 @@ static void self_admits_the_user_but_not_a_separate_token(void **state)
     assert_int_equal(check(rpc, &list, text, "u@pve", "tok"), ATL_E_DENIED);
 }
 
-static void expressions_are_evaluated_as_written(void **state)
+static void expressions_are_evaluated_as_written(void **)
 {
-    (void)state;
     static const char *const audit[] = {"VM.Audit", NULL};
     static const char *const alloc[] = {"Pool.Allocate", "Pool.Audit", NULL};
     static const char *const given[] = {"type", NULL};

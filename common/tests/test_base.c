@@ -5,9 +5,8 @@
 #include "pure/base/fnv.h"
 #include "pure/base/revision.h"
 
-static void an_error_keeps_its_first_text_when_it_quotes_itself(void **state)
+static void an_error_keeps_its_first_text_when_it_quotes_itself(void **)
 {
-    (void)state;
     struct atl_error err = {0};
     (void)atl_fail(&err, ATL_E_ABSENT, "vmid", "no guest %d", 7);
     enum atl_code code = atl_fail(&err, ATL_E_IO, NULL, "start: %s", err.text);
@@ -22,9 +21,8 @@ static void assert_span(const char *text, struct atl_coded_span span, const char
     assert_memory_equal(text + span.at, expected, span.length);
 }
 
-static void a_code_and_its_values_survive_a_longer_text(void **state)
+static void a_code_and_its_values_survive_a_longer_text(void **)
 {
-    (void)state;
     struct atl_error err;
     struct atl_coded coded;
     (void)atl_fail(&err, ATL_E_STATE, NULL, ATL_CODED("full", "'%.*s' is 95%% full: %zu%s"), 4, "a%s\nb",
@@ -45,9 +43,8 @@ static void a_code_and_its_values_survive_a_longer_text(void **state)
     assert_string_equal(err.coding, "");
 }
 
-static void a_coding_must_fit_its_text(void **state)
+static void a_coding_must_fit_its_text(void **)
 {
-    (void)state;
     struct atl_coded coded;
     static const char *const bad[] = {"",
                                       "a",
@@ -64,17 +61,15 @@ static void a_coding_must_fit_its_text(void **state)
         assert_false(atl_coding_read(bad[i], "abc", &coded));
 }
 
-static void control_bytes_in_errors_become_question_marks(void **state)
+static void control_bytes_in_errors_become_question_marks(void **)
 {
-    (void)state;
     struct atl_error err;
     (void)atl_fail(&err, ATL_E_INVALID, "name", "bad\r\nname");
     assert_string_equal(err.text, "bad??name");
 }
 
-static void the_error_list_is_bounded_and_keeps_the_first_per_parameter(void **state)
+static void the_error_list_is_bounded_and_keeps_the_first_per_parameter(void **)
 {
-    (void)state;
     struct atl_errors errors = {0};
     atl_errors_add(&errors, "a", "first");
     atl_errors_add(&errors, "a", "second");
@@ -89,9 +84,8 @@ static void the_error_list_is_bounded_and_keeps_the_first_per_parameter(void **s
     assert_int_equal(errors.dropped, 37);
 }
 
-static void an_arena_formats_short_and_long_texts(void **state)
+static void an_arena_formats_short_and_long_texts(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (int length = 1; length < 600; length++) {
         const char *text = atl_arena_format(&arena, "%*d", length, 7);
@@ -100,9 +94,8 @@ static void an_arena_formats_short_and_long_texts(void **state)
     }
 }
 
-static void an_arena_gives_zeroed_aligned_memory_and_keeps_it_until_done(void **state)
+static void an_arena_gives_zeroed_aligned_memory_and_keeps_it_until_done(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     char *texts[500];
     for (int i = 0; i < 500; i++)
@@ -119,9 +112,8 @@ static void an_arena_gives_zeroed_aligned_memory_and_keeps_it_until_done(void **
     atl_arena_done(&arena);
 }
 
-static void a_buffer_grows_and_prints_numbers(void **state)
+static void a_buffer_grows_and_prints_numbers(void **)
 {
-    (void)state;
     struct atl_buf buf = {0};
     atl_buf_uint(&buf, 0);
     atl_buf_char(&buf, ' ');
@@ -136,17 +128,15 @@ static void a_buffer_grows_and_prints_numbers(void **state)
     atl_buf_done(&buf);
 }
 
-static void fnv_matches_the_published_test_vectors(void **state)
+static void fnv_matches_the_published_test_vectors(void **)
 {
-    (void)state;
     assert_int_equal(atl_fnv32_text(ATL_FNV32_INIT, "foobar"), 0xbf9cf968);
     assert_int_equal(atl_fnv64_text(atl_fnv64(ATL_FNV64_INIT, "foo", 3), "bar"), 0x85944171f73967e8);
     assert_int_equal(atl_fnv64_text(7, NULL), 7);
 }
 
-static void revisions_are_ordered_by_epoch_then_by_number(void **state)
+static void revisions_are_ordered_by_epoch_then_by_number(void **)
 {
-    (void)state;
     const struct atl_revision sorted[] = {{0, 0}, {0, 1}, {1, 0}, {1, UINT64_MAX}, {2, 1}};
     for (size_t i = 0; i < ATL_COUNT(sorted); i++) {
         assert_int_equal(atl_revision_is_zero(sorted[i]), i == 0);
@@ -158,9 +148,8 @@ static void revisions_are_ordered_by_epoch_then_by_number(void **state)
     }
 }
 
-static void a_revision_converts_to_a_message_and_back(void **state)
+static void a_revision_converts_to_a_message_and_back(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_revision revision = {.epoch = 3};
     const Atoll__Bus__V1__Revision *message = atl_revision_new_message(&arena, revision);

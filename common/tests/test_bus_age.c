@@ -8,9 +8,8 @@ static const struct atl_bus_identity other = {.size = 5, .bytes = {0, 1, 2, 3, 5
 static const atl_ns start = 1000 * ATL_HOUR; /* our clock */
 static const int64_t theirs = 3 * ATL_HOUR;  /* theirs at the same time */
 
-static void the_quickest_request_has_no_age_and_the_others_have_more(void **state)
+static void the_quickest_request_has_no_age_and_the_others_have_more(void **)
 {
-    (void)state;
     struct atl_bus_age ages[ATL_BUS_AGES] = {{.used = 0}};
     assert_int_equal(atl_bus_age(ages, &one, theirs, start + 5 * ATL_MS), 0);
     assert_int_equal(atl_bus_age(ages, &one, theirs + ATL_SECOND, start + ATL_SECOND + ATL_MS), 0);
@@ -20,9 +19,8 @@ static void the_quickest_request_has_no_age_and_the_others_have_more(void **stat
     assert_int_equal(atl_bus_age(ages, &one, theirs + 3 * ATL_SECOND, start + 3 * ATL_SECOND + ATL_MS), 0);
 }
 
-static void each_connection_has_its_own_offset(void **state)
+static void each_connection_has_its_own_offset(void **)
 {
-    (void)state;
     struct atl_bus_age ages[ATL_BUS_AGES] = {{.used = 0}};
     (void)atl_bus_age(ages, &one, theirs, start);
     assert_int_equal(atl_bus_age(ages, &other, theirs, start + 10 * ATL_SECOND),
@@ -35,9 +33,8 @@ static void each_connection_has_its_own_offset(void **state)
     assert_int_equal(atl_bus_age(ages, &one, theirs, start + 9 * ATL_SECOND), 0); /* forgotten */
 }
 
-static void a_clock_that_was_set_back_is_believed_after_a_while(void **state)
+static void a_clock_that_was_set_back_is_believed_after_a_while(void **)
 {
-    (void)state;
     struct atl_bus_age ages[ATL_BUS_AGES] = {{.used = 0}};
     atl_ns now = start;
     int64_t sent = theirs;
@@ -51,18 +48,16 @@ static void a_clock_that_was_set_back_is_believed_after_a_while(void **state)
     assert_int_equal(last, 0);
 }
 
-static void drift_over_a_quiet_day_does_not_count_as_age(void **state)
+static void drift_over_a_quiet_day_does_not_count_as_age(void **)
 {
-    (void)state;
     struct atl_bus_age ages[ATL_BUS_AGES] = {{.used = 0}};
     (void)atl_bus_age(ages, &one, theirs, start);
     const atl_ns day = 24 * ATL_HOUR;
     assert_int_equal(atl_bus_age(ages, &one, theirs + day - day / 5000, start + day), 0); /* 200 ppm */
 }
 
-static void clocks_at_their_ends_do_no_harm(void **state)
+static void clocks_at_their_ends_do_no_harm(void **)
 {
-    (void)state;
     static const int64_t ends[] = {INT64_MIN, -1, 0, 1, INT64_MAX - 1, INT64_MAX};
     for (size_t i = 0; i < ATL_COUNT(ends); i++)
         for (size_t k = 0; k < ATL_COUNT(ends); k++) {

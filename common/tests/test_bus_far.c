@@ -32,16 +32,14 @@ struct service {
     uint64_t counted;
 };
 
-static void echo(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    (void)user;
     atl_request_reply(request, input);
 }
 
 /* Counts the executed requests and publishes the count. */
-static void count(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void count(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct service *service = user;
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     output.has_sequence = 1;
@@ -50,11 +48,9 @@ static void count(struct atl_request *request, const ProtobufCMessage *input, vo
     atl_request_reply(request, &output.base);
 }
 
-static void hold(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void hold(struct atl_request *request, const ProtobufCMessage *, void *)
 {
     (void)request; /* never answered */
-    (void)input;
-    (void)user;
 }
 
 static const struct atl_handler handlers[] = {

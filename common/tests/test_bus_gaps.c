@@ -67,11 +67,9 @@ static uint64_t next_random(uint64_t below)
 
 /* --- the outside --- */
 
-static struct atl_call *sim_call(struct atl_bus *bus, const struct atl_rpc *rpc,
-                                 const ProtobufCMessage *input, const struct atl_call_options *options,
-                                 atl_reply_fn *fn, void *user)
+static struct atl_call *sim_call(struct atl_bus *, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                 const struct atl_call_options *options, atl_reply_fn *fn, void *user)
 {
-    (void)bus;
     const Atoll__Bus__V1__ReplayRequest *request = (const void *)input;
     assert_ptr_equal(rpc, &atl_bus_rpc_replay);
     assert_string_equal(options->service, "publisher");
@@ -91,26 +89,22 @@ static void sim_cancel(struct atl_call *call)
     sim->was_requested = false;
 }
 
-static struct atl_timer *sim_timer(struct atl_loop *loop, atl_ns delay, atl_ns period, atl_timer_fn *fn,
-                                   void *user)
+static struct atl_timer *sim_timer(struct atl_loop *, atl_ns, atl_ns, atl_timer_fn *fn, void *user)
 {
-    (void)loop, (void)delay, (void)period;
     assert_ptr_equal(user, sim->subscriber);
     sim->fire = fn;
     return (struct atl_timer *)&sim->fire;
 }
 
-static void sim_timer_free(struct atl_timer *timer)
+static void sim_timer_free(struct atl_timer *)
 {
-    (void)timer;
     sim->fire = NULL;
 }
 
 /* --- the subscriber's user --- */
 
-static void on_event(const struct atl_bus_event *event, void *user)
+static void on_event(const struct atl_bus_event *event, void *)
 {
-    (void)user;
     if (event->topic == NULL) { /* it reads the state, as it is now */
         memcpy(sim->known, sim->last, sizeof sim->known);
         sim->known_epoch = sim->epoch;
@@ -282,9 +276,8 @@ static void run(uint64_t seed, unsigned int *replays, unsigned int *losses)
     free(own);
 }
 
-static void no_event_is_skipped_silently(void **state)
+static void no_event_is_skipped_silently(void **)
 {
-    (void)state;
     unsigned int replays = 0;
     unsigned int losses = 0;
     const char *seeds_text = getenv("ATL_SEEDS"); /* for a long campaign */

@@ -42,16 +42,13 @@ static struct atl_bus *open_bus(struct atl_loop *loop, const char *dir, const ch
     return bus;
 }
 
-static void echo(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    (void)user;
     atl_request_reply(request, input);
 }
 
-static void hold(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void hold(struct atl_request *, const ProtobufCMessage *, void *user)
 {
-    (void)request;
-    (void)input;
     const char *dir = user; /* notifies the test that the request arrived */
     ATL_FREE_AT_EXIT char *path = atl_format("%s/held", dir);
     FILE *file = fopen(path, "ae");
@@ -76,10 +73,8 @@ static int serve(const char *dir)
     return 0;
 }
 
-static void ignore(const struct atl_reply *reply, void *user)
+static void ignore(const struct atl_reply *, void *)
 {
-    (void)reply;
-    (void)user;
 }
 
 /* The program as its own child: one call of Slow that never ends. */
@@ -118,11 +113,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *where)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status;
-    (void)kind;
-    (void)where;
     return remove(path);
 }
 
@@ -218,9 +210,8 @@ static void count_cancel(struct atl_request *request, void *user)
     assert_ptr_equal(request, f->held);
 }
 
-static void store_request(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void store_request(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct fixture *f = user;
     f->held = request;
     f->held_count++;

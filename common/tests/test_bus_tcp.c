@@ -38,16 +38,14 @@ static void echo(struct atl_request *request, const ProtobufCMessage *input, voi
     atl_request_reply(request, input);
 }
 
-static void count_cancel(struct atl_request *request, void *user)
+static void count_cancel(struct atl_request *, void *user)
 {
-    (void)request;
     struct fixture *f = user;
     f->cancelled++;
 }
 
-static void hold(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void hold(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct fixture *f = user;
     assert_true(f->held_count < HELD_MAX);
     f->held[f->held_count++] = request;
@@ -61,9 +59,8 @@ static void let_go(struct fixture *f)
         atl_request_fail(f->held[--f->held_count], &error, NULL);
 }
 
-static void refuse(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void refuse(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct fixture *f = user;
     f->refused++;
     const struct atl_error error = {.code = ATL_E_UNAVAILABLE, .text = "not now"};

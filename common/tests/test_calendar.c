@@ -28,9 +28,8 @@ static const char *events(const char *schedule, const char *after)
     return text;
 }
 
-static void schedules_give_their_documented_times(void **state)
+static void schedules_give_their_documented_times(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"mon..fri", "2027-01-04 00:00:00 01-05 00:00 01-06 00:00"},
         {"*/5", "2027-01-01 12:35:00 01-01 12:40 01-01 12:45"},
@@ -59,9 +58,8 @@ static void schedules_give_their_documented_times(void **state)
         assert_string_equal(events(cases[i][0], "2027-01-01 12:30"), cases[i][1]);
 }
 
-static void no_start_skips_the_first_day_of_a_year_or_month(void **state)
+static void no_start_skips_the_first_day_of_a_year_or_month(void **)
 {
-    (void)state;
     static const char *const days[] = {"2029-01-01", "2029-03-01"};
     for (size_t i = 0; i < ATL_COUNT(days); i++) {
         struct atl_calendar calendar;
@@ -76,9 +74,8 @@ static void no_start_skips_the_first_day_of_a_year_or_month(void **state)
     }
 }
 
-static void daylight_saving_neither_loses_nor_doubles_a_daily_event(void **state)
+static void daylight_saving_neither_loses_nor_doubles_a_daily_event(void **)
 {
-    (void)state;
     assert_int_equal(setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1), 0);
     assert_string_equal(events("2:30", "2027-03-27"), "2027-03-27 01:30:00 03-28 01:00 03-29 00:30");
     assert_string_equal(events("2:30", "2027-10-30"), "2027-10-30 00:30:00 10-31 00:30 11-01 01:30");
@@ -89,9 +86,8 @@ static void daylight_saving_neither_loses_nor_doubles_a_daily_event(void **state
     assert_string_equal(events("2:30 UTC", "2027-03-27"), "2027-03-27 02:30:00 03-28 02:30 03-29 02:30");
 }
 
-static void malformed_schedules_are_refused(void **state)
+static void malformed_schedules_are_refused(void **)
 {
-    (void)state;
     static const char *const cases[] = {"",     " ",   "24:00",   "60",        "fri..mon", "1..10/2", "*/0",
                                         "mo",   "0-1", "1-2-3-4", "1:2:3:4",   "mon, tue", "1:",      "*-~1",
                                         "5..1", "utc", "1:0 mon", "daily 1:0", "1969-1-1", "mon/2"};

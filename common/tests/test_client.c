@@ -31,23 +31,23 @@ atl_ns atl_clock_monotonic(void)
     return world.now;
 }
 
-bool atl_wait_sleep(atl_ns time, ATL_UNUSED const atomic_bool *cancel)
+bool atl_wait_sleep(atl_ns time, const atomic_bool *)
 {
     world.now += time;
     return true;
 }
 
-bool atl_task_stopped(ATL_UNUSED const struct atl_task *task)
+bool atl_task_stopped(const struct atl_task *)
 {
     return world.is_stopped;
 }
 
-void atl_task_progress(ATL_UNUSED struct atl_task *task, double done, ATL_UNUSED const char *format, ...)
+void atl_task_progress(struct atl_task *, double done, const char *, ...)
 {
     world.progress = done;
 }
 
-void atl_task_warn(ATL_UNUSED struct atl_task *task, ATL_UNUSED const char *format, ...)
+void atl_task_warn(struct atl_task *, const char *, ...)
 {
     world.warnings++;
 }
@@ -84,7 +84,7 @@ static enum atl_code wait_for_task(struct atl_client_wait options, struct atl_er
     return atl_client_wait_task(&(const struct atl_client){.transport = &transport}, UPID, options, err);
 }
 
-static void the_node_holds_each_request(ATL_UNUSED void **state)
+static void the_node_holds_each_request(void **)
 {
     world = (struct world){.ends = 5 * ATL_SECOND, .result = "WARNINGS: 2"};
     assert_int_equal(wait_for_task((struct atl_client_wait){.own_task = OWN_TASK}, NULL), ATL_OK);
@@ -92,7 +92,7 @@ static void the_node_holds_each_request(ATL_UNUSED void **state)
     assert_true(world.progress > 0);
 }
 
-static void a_failure_or_a_missing_result_is_an_error(ATL_UNUSED void **state)
+static void a_failure_or_a_missing_result_is_an_error(void **)
 {
     struct atl_error error = {0};
     world = (struct world){.result = "no space"};
@@ -102,7 +102,7 @@ static void a_failure_or_a_missing_result_is_an_error(ATL_UNUSED void **state)
     assert_int_equal(wait_for_task((struct atl_client_wait){0}, NULL), ATL_E_STATE);
 }
 
-static void a_node_that_refuses_to_wait_is_polled(ATL_UNUSED void **state)
+static void a_node_that_refuses_to_wait_is_polled(void **)
 {
     const enum atl_code refusals[] = {ATL_E_UNIMPLEMENTED, ATL_E_INVALID, ATL_E_STATE /* over HTTPS */};
     for (size_t i = 0; i < ATL_COUNT(refusals); i++) {
@@ -112,7 +112,7 @@ static void a_node_that_refuses_to_wait_is_polled(ATL_UNUSED void **state)
     }
 }
 
-static void the_patience_counts_from_the_last_answer(ATL_UNUSED void **state)
+static void the_patience_counts_from_the_last_answer(void **)
 {
     const struct {
         atl_ns patience;
@@ -128,7 +128,7 @@ static void the_patience_counts_from_the_last_answer(ATL_UNUSED void **state)
     }
 }
 
-static void a_stop_reaches_the_other_task_only_on_request(ATL_UNUSED void **state)
+static void a_stop_reaches_the_other_task_only_on_request(void **)
 {
     const struct atl_client_wait passing = {.own_task = OWN_TASK, .passes_stop = true};
     world = (struct world){.is_stopped = true};
@@ -141,7 +141,7 @@ static void a_stop_reaches_the_other_task_only_on_request(ATL_UNUSED void **stat
     assert_int_equal(world.warnings, 1);
 }
 
-static void other_errors_count_as_silence_only_on_request(ATL_UNUSED void **state)
+static void other_errors_count_as_silence_only_on_request(void **)
 {
     const struct {
         struct atl_client_wait options;
@@ -155,17 +155,17 @@ static void other_errors_count_as_silence_only_on_request(ATL_UNUSED void **stat
     }
 }
 
-static enum atl_code fail_after_two_seconds(ATL_UNUSED void *user, struct atl_error *err)
+static enum atl_code fail_after_two_seconds(void *, struct atl_error *err)
 {
     return world.now < 2 * ATL_SECOND ? ATL_OK : atl_fail(err, ATL_E_CONFLICT, NULL, "lost");
 }
 
-static void count_answer(ATL_UNUSED void *user, ATL_UNUSED const struct atl_client *client)
+static void count_answer(void *, const struct atl_client *)
 {
     world.answers++;
 }
 
-static void a_failed_check_is_a_stop_that_may_be_awaited(ATL_UNUSED void **state)
+static void a_failed_check_is_a_stop_that_may_be_awaited(void **)
 {
     const struct world start = {.ends = 5 * ATL_SECOND, .result = "interrupted"};
     struct atl_client_wait options = {.go_on = fail_after_two_seconds, .on_status = count_answer};

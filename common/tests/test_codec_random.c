@@ -411,18 +411,16 @@ static void run(round_fn *convert_format, const struct atl_message *const *table
     run_rounds(convert_format, tables, ROUNDS);
 }
 
-static void forms_round_trip(void **state)
+static void forms_round_trip(void **)
 {
-    (void)state;
     static const struct atl_message *const tables[] = {
         &atl_msg_test_v1_CreateRequest, &atl_msg_test_v1_Everything,       &atl_msg_qemu_v1_CreateRequest,
         &atl_msg_lxc_v1_CreateRequest,  &atl_msg_storage_v1_CreateRequest, NULL};
     run(through_form, tables);
 }
 
-static void answers_round_trip(void **state)
+static void answers_round_trip(void **)
 {
-    (void)state;
     static const struct atl_message *const tables[] = {&atl_msg_test_v1_Row,
                                                        &atl_msg_test_v1_ConfigReply,
                                                        &atl_msg_test_v1_Everything,
@@ -434,9 +432,8 @@ static void answers_round_trip(void **state)
     run(through_json, tables);
 }
 
-static void property_strings_round_trip(void **state)
+static void property_strings_round_trip(void **)
 {
-    (void)state;
     static const struct atl_message *const tables[] = {&atl_msg_test_v1_Nic,      &atl_msg_test_v1_Disk,
                                                        &atl_msg_test_v1_Agent,    &atl_msg_test_v1_Boot,
                                                        &atl_msg_test_v1_Features, &atl_msg_test_v1_IpConfig,
@@ -445,17 +442,15 @@ static void property_strings_round_trip(void **state)
     run(through_property, tables);
 }
 
-static void guest_files_round_trip(void **state)
+static void guest_files_round_trip(void **)
 {
-    (void)state;
     static const struct atl_message *const tables[] = {&atl_msg_test_v1_Config, &atl_msg_qemu_v1_Config,
                                                        &atl_msg_lxc_v1_Config, NULL};
     run(through_guest, tables);
 }
 
-static void section_files_round_trip(void **state)
+static void section_files_round_trip(void **)
 {
-    (void)state;
     static const struct atl_message *const tables[] = {&atl_msg_test_v1_Store, NULL};
     run(through_sections, tables);
 }
@@ -475,9 +470,8 @@ static bool is_flat(const struct atl_message *table)
     return true;
 }
 
-static void every_method_takes_its_parameters_as_a_form(void **state)
+static void every_method_takes_its_parameters_as_a_form(void **)
 {
-    (void)state;
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++) {
         for (uint32_t i = 0; i < (*service)->count; i++) {
             const struct atl_rpc *rpc = &(*service)->rpcs[i];
@@ -491,9 +485,8 @@ static void every_method_takes_its_parameters_as_a_form(void **state)
     }
 }
 
-static void every_answer_of_a_method_can_be_read_back(void **state)
+static void every_answer_of_a_method_can_be_read_back(void **)
 {
-    (void)state;
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++) {
         for (uint32_t i = 0; i < (*service)->count; i++) {
             const struct atl_rpc *rpc = &(*service)->rpcs[i];

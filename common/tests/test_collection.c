@@ -50,16 +50,14 @@ static enum atl_code request(const struct atl_rpc *rpc, const char *form)
 #define UPDATE (&atl_rpc_metrics_v1_Servers_UpdateServer)
 #define DELETE (&atl_rpc_metrics_v1_Servers_DeleteServer)
 
-static int forget(void **state)
+static int forget(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
 
-static void a_change_sets_and_deletes_and_leaves_earlier_copies(void **state)
+static void a_change_sets_and_deletes_and_leaves_earlier_copies(void **)
 {
-    (void)state;
     read_text(two);
     const struct atl_objects before = objects;
     assert_int_equal(request(UPDATE, "id=one&port=7&delete=bucket,colour"), ATL_OK);
@@ -71,9 +69,8 @@ static void a_change_sets_and_deletes_and_leaves_earlier_copies(void **state)
     assert_string_equal(atl_objects_list_writes(&before, NULL).items[0].bytes, two);
 }
 
-static void a_refused_request_changes_nothing(void **state)
+static void a_refused_request_changes_nothing(void **)
 {
-    (void)state;
     const struct {
         const struct atl_rpc *rpc;
         const char *form;
@@ -100,9 +97,8 @@ static void a_refused_request_changes_nothing(void **state)
     assert_int_equal(request(CREATE, "id=fourth&type=graphite&server=c&port=1"), ATL_E_LIMIT);
 }
 
-static void a_secret_has_its_own_file_and_ends_with_its_object(void **state)
+static void a_secret_has_its_own_file_and_ends_with_its_object(void **)
 {
-    (void)state;
     const struct {
         const struct atl_rpc *rpc;
         const char *form;
@@ -122,23 +118,20 @@ static void a_secret_has_its_own_file_and_ends_with_its_object(void **state)
     }
 }
 
-static void a_file_that_is_not_text_refuses_changes(void **state)
+static void a_file_that_is_not_text_refuses_changes(void **)
 {
-    (void)state;
     objects = (struct atl_objects){.collection = &servers, .arena = &arena};
     assert_int_equal(atl_objects_read(&objects, "ab\0\0\0cd\0\1", 9, NULL), ATL_E_STATE);
     assert_int_equal(request(CREATE, "id=new&type=graphite&server=c&port=1"), ATL_E_STATE);
 }
 
-static bool hide_used(const struct atl_query *query, const char *id, void *row)
+static bool hide_used(const struct atl_query *, const char *id, void *)
 {
-    (void)query, (void)row;
     return strcmp(id, "used") != 0;
 }
 
-static void answers_have_the_settings_and_the_digest(void **state)
+static void answers_have_the_settings_and_the_digest(void **)
 {
-    (void)state;
     ProtobufCMessage *output = NULL;
     struct atl_query query = {.rpc = &atl_rpc_metrics_v1_Servers_GetServer, .fill_row = hide_used};
     read_text(two);

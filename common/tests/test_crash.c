@@ -29,7 +29,7 @@ static int reach(const char *folder, const char *file, const char *point)
     return WSTOPSIG(status);
 }
 
-static void only_the_first_line_is_armed(ATL_UNUSED void **state)
+static void only_the_first_line_is_armed(void **)
 {
     static const char points[] = "one-two\nthree hold\n";
     char folder[] = "/tmp/atl-crash-XXXXXX";

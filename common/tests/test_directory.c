@@ -191,9 +191,8 @@ static void the_copy_on_disk_is_the_same_and_private(void **state)
     }
 }
 
-static void the_ports_are_those_of_the_decision(void **state)
+static void the_ports_are_those_of_the_decision(void **)
 {
-    (void)state;
     assert_int_equal(atl_directory_port("config-store"), 8100);
     assert_int_equal(atl_directory_port("compute-agent"), 8102);
     assert_int_equal(atl_directory_port("ha-lrm"), 8110);

@@ -13,9 +13,8 @@ static const char *target_of(const struct atl_drain_guest *guests, size_t count,
     return "?";
 }
 
-static void the_largest_guest_gets_the_node_with_most_free_memory(void **state)
+static void the_largest_guest_gets_the_node_with_most_free_memory(void **)
 {
-    (void)state;
     struct atl_drain_guest guests[] = {
         {100, 2 * gib, NULL}, {101, 8 * gib, NULL}, {102, 4 * gib, NULL}, {103, 0, NULL}};
     struct atl_drain_node nodes[] = {{"n2", 10 * gib}, {"n3", 7 * gib}};
@@ -28,9 +27,8 @@ static void the_largest_guest_gets_the_node_with_most_free_memory(void **state)
     assert_true(nodes[1].free_bytes == 1 * gib);
 }
 
-static void an_oversized_guest_stays_and_smaller_guests_move(void **state)
+static void an_oversized_guest_stays_and_smaller_guests_move(void **)
 {
-    (void)state;
     struct atl_drain_guest guests[] = {{100, 32 * gib, NULL}, {101, 1 * gib, NULL}, {102, 15 * gib, NULL}};
     struct atl_drain_node nodes[] = {{"n2", 16 * gib}};
     atl_drain_place(guests, 3, nodes, 1);
@@ -39,9 +37,8 @@ static void an_oversized_guest_stays_and_smaller_guests_move(void **state)
     assert_string_equal(target_of(guests, 3, 101), "stays");
 }
 
-static void ties_are_broken_by_node_name_and_guest_id(void **state)
+static void ties_are_broken_by_node_name_and_guest_id(void **)
 {
-    (void)state;
     struct atl_drain_guest guests[] = {{102, gib, NULL}, {101, gib, NULL}, {100, gib, NULL}};
     struct atl_drain_node nodes[] = {{"n3", 8 * gib}, {"n2", 8 * gib}};
     atl_drain_place(guests, 3, nodes, 2);
@@ -51,9 +48,8 @@ static void ties_are_broken_by_node_name_and_guest_id(void **state)
     assert_string_equal(guests[2].target, "n2");
 }
 
-static void without_another_node_all_stays(void **state)
+static void without_another_node_all_stays(void **)
 {
-    (void)state;
     struct atl_drain_guest guests[] = {{100, gib, NULL}, {101, 0, NULL}};
     atl_drain_place(guests, 2, NULL, 0);
     assert_null(guests[0].target);

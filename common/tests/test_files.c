@@ -30,9 +30,8 @@ static void expect(const char *path, const char *text, const char *plain, const 
     assert_string_equal(found, warned);
 }
 
-static void unambiguous_spellings_are_accepted(void **state)
+static void unambiguous_spellings_are_accepted(void **)
 {
-    (void)state;
     expect(VM,
            "\xef\xbb\xbf"
            "Cores = 2 # two\r\nmemory : 2G\r\nname \"web\"\rOSTYPE=L26",
@@ -55,9 +54,8 @@ static void unambiguous_spellings_are_accepted(void **state)
            "vm: 100\n\tstate stopped\n\tcomment x\n", "");
 }
 
-static void an_unclear_line_is_reported_with_its_number_and_word(void **state)
+static void an_unclear_line_is_reported_with_its_number_and_word(void **)
 {
-    (void)state;
     expect(VM, "mmeory: 1024\ncores: 0\nostype: linux\nmemory: 2,048\nonboot: 1\nOnboot: 0\nname of it",
            "onboot: 1\n", "1:mmeory 2:cores 3:ostype 4:memory 6:Onboot 7:name ");
     expect(VM, "[old\ncores: 2\n[old]", "[old]\ncores: 2\n\n[old]\n", "1:[old 3:old ");
@@ -72,17 +70,15 @@ static void an_unclear_line_is_reported_with_its_number_and_word(void **state)
            "2:shared 1:dri 4:two ");
 }
 
-static void a_typing_error_removes_no_protection(void **state)
+static void a_typing_error_removes_no_protection(void **)
 {
-    (void)state;
     expect("storage.cfg", "dir: one\n path /a\n nodes n1,n_2\ndir: my pool\n shared 1\n",
            "dir: one\n\tnodes n1,n_2\n\tpath /a\n", "3:nodes 4:dir 5:shared ");
     expect(VM, "lock: other\nscsi0: aa:b,ssd=2\n", "lock: other\nscsi0: aa:b,ssd=2\n", "1:lock 2:scsi0 ");
 }
 
-static void values_that_came_through_the_api_stay_whole(void **state)
+static void values_that_came_through_the_api_stay_whole(void **)
 {
-    (void)state;
     const char *guest =
         "cipassword: \"hunter2\"\nide2: aa:iso/b #2.iso,media=cdrom\nname: Web\ntags: Web,db db\n";
     expect(VM, guest, guest, "1:cipassword 2:ide2 ");
@@ -100,9 +96,8 @@ static ProtobufCMessage *from_json(const char *json)
     return valid ? message : NULL;
 }
 
-static void a_rewrite_keeps_lines_and_comments_until_their_setting_changes(void **state)
+static void a_rewrite_keeps_lines_and_comments_until_their_setting_changes(void **)
 {
-    (void)state;
     const char *text =
         "cores: many\nsockets: few\nonboot: 1\nonboot: 0\nmemory: 2G # db\nname: a # old\nfuture: 1\n";
     struct atl_section *sections = NULL;
@@ -115,9 +110,8 @@ static void a_rewrite_keeps_lines_and_comments_until_their_setting_changes(void 
     assert_string_equal(out.data, "cores: 4\nmemory: 2G # db\nname: b\nsockets: few\nfuture: 1\n");
 }
 
-static void lists_are_joined_and_properties_keep_their_keys(void **state)
+static void lists_are_joined_and_properties_keep_their_keys(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     atl_json_encode(config,
                     from_json("{\"tags\":[\"b\",\"a\"],\"nameserver\":[],\"agent\":\"type=isa,enabled=on\","
@@ -129,17 +123,15 @@ static void lists_are_joined_and_properties_keep_their_keys(void **state)
     assert_false(atl_setting_same(config, "agent", "enabled=1", "0"));
 }
 
-static void a_volume_id_cannot_leave_its_storage(void **state)
+static void a_volume_id_cannot_leave_its_storage(void **)
 {
-    (void)state;
     assert_null(from_json("{\"scsi0\":\"local:/etc/shadow\"}"));
     assert_null(from_json("{\"scsi0\":\"local:100/../x\"}"));
     assert_non_null(from_json("{\"scsi0\":\"local:100/a..raw\"}"));
 }
 
-static void pending_values_have_the_type_of_their_setting(void **state)
+static void pending_values_have_the_type_of_their_setting(void **)
 {
-    (void)state;
     const struct atl_message *const tables[] = {&atl_msg_qemu_v1_GetPendingReply,
                                                 &atl_msg_lxc_v1_GetPendingReply};
     const char *json = "[{\"key\":\"cores\",\"value\":1,\"pending\":2},{\"key\":\"onboot\",\"value\":0},{"
@@ -153,16 +145,14 @@ static void pending_values_have_the_type_of_their_setting(void **state)
     }
 }
 
-static void tags_follow_the_style_of_the_datacenter(void **state)
+static void tags_follow_the_style_of_the_datacenter(void **)
 {
-    (void)state;
     assert_string_equal(atl_tags_normalize(";Web,db db;", NULL, &arena), "db;web");
     assert_string_equal(atl_tags_normalize("b;A;a;b", "case-sensitive=1,ordering=config", &arena), "b;A;a");
 }
 
-static void only_public_keys_are_keys(void **state)
+static void only_public_keys_are_keys(void **)
 {
-    (void)state;
     struct atl_error err;
     assert_int_equal(atl_ssh_keys_check("k", "%23me%0Ano-pty%20ssh-ed25519%20AAAA%20a%0D%0A", true, &err),
                      ATL_OK);
@@ -171,9 +161,8 @@ static void only_public_keys_are_keys(void **state)
     assert_non_null(strstr(err.text, "line 2: 'BBBB'"));
 }
 
-static void the_options_decide_which_tags_a_user_may_set(void **state)
+static void the_options_decide_which_tags_a_user_may_set(void **)
 {
-    (void)state;
     static const struct {
         const char *options;
         const char *allowed; /* of "new", "old" (it exists), "listed" and "Boss" */
@@ -198,9 +187,8 @@ static void the_options_decide_which_tags_a_user_may_set(void **state)
     assert_string_equal(atl_tags_changed("db", NULL, &arena), "db");
 }
 
-static void a_url_loses_only_its_password(void **state)
+static void a_url_loses_only_its_password(void **)
 {
-    (void)state;
     static const char *const rows[][2] = {
         {"https://ann:s3cret@host:8443/a@b.iso", "https://ann:***@host:8443/a@b.iso"},
         {"http://ann:p@ss@host", "http://ann:***@host"},

@@ -112,9 +112,8 @@ static bool matches(const char *format, const char *value)
     return result;
 }
 
-static void formats_accept_only_valid_values(void **state)
+static void formats_accept_only_valid_values(void **)
 {
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(samples); i++) {
         const struct sample *sample = &samples[i];
         assert_true(atl_format_known(sample->format));
@@ -127,9 +126,8 @@ static void formats_accept_only_valid_values(void **state)
     }
 }
 
-static void lists_and_optional_values_exist_for_every_format(void **state)
+static void lists_and_optional_values_exist_for_every_format(void **)
 {
-    (void)state;
     assert_true(atl_format_known("pve-iface-list"));
     assert_true(atl_format_known("CIDR-list"));
     assert_true(atl_format_known("mac-addr-opt"));
@@ -223,9 +221,8 @@ static void check_message(struct walk *walk, const struct atl_message *message)
     }
 }
 
-static void every_format_of_the_contract_is_known_and_every_pattern_compiles(void **state)
+static void every_format_of_the_contract_is_known_and_every_pattern_compiles(void **)
 {
-    (void)state;
     struct walk *walk = calloc(1, sizeof *walk);
     size_t methods = 0;
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++) {
@@ -247,9 +244,8 @@ static void every_format_of_the_contract_is_known_and_every_pattern_compiles(voi
 
 /* --- numbers --- */
 
-static void whole_numbers_are_read_to_their_limits(void **state)
+static void whole_numbers_are_read_to_their_limits(void **)
 {
-    (void)state;
     int64_t whole = 0;
     uint64_t natural = 0;
     assert_true(atl_int_from_text("-9223372036854775808", &whole) && whole == INT64_MIN);
@@ -264,9 +260,8 @@ static void whole_numbers_are_read_to_their_limits(void **state)
     assert_false(atl_uint_from_text("-1", &natural));
 }
 
-static void numbers_are_written_shortly_and_read_back_exactly(void **state)
+static void numbers_are_written_shortly_and_read_back_exactly(void **)
 {
-    (void)state;
     static const double values[] = {0,          1,       -1,
                                     0.1,        0.5,     1.5,
                                     123456.789, 1e15,    1e22,
@@ -293,9 +288,8 @@ static void numbers_are_written_shortly_and_read_back_exactly(void **state)
         assert_false(atl_double_from_text(bad[i], &value));
 }
 
-static void random_numbers_are_read_back_exactly(void **state)
+static void random_numbers_are_read_back_exactly(void **)
 {
-    (void)state;
     uint64_t seed = UINT64_C(0x9e3779b97f4a7c15);
     for (int i = 0; i < 100000; i++) {
         seed ^= seed << 13;
@@ -315,9 +309,8 @@ static void random_numbers_are_read_back_exactly(void **state)
     }
 }
 
-static void long_numbers_have_the_digits_of_printf(void **state)
+static void long_numbers_have_the_digits_of_printf(void **)
 {
-    (void)state;
     char text[ATL_NUMBER_MAX];
     char expected[ATL_NUMBER_MAX];
     for (uint64_t i = 1, power = 1; i < 100000; i++, power *= 10) {
@@ -334,9 +327,8 @@ static void long_numbers_have_the_digits_of_printf(void **state)
     }
 }
 
-static void sizes_have_units(void **state)
+static void sizes_have_units(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         uint64_t bytes;
@@ -376,9 +368,8 @@ static void sizes_have_units(void **state)
         assert_false(atl_size_from_text(bad[i], &bytes));
 }
 
-static void utf8_is_checked_strictly(void **state)
+static void utf8_is_checked_strictly(void **)
 {
-    (void)state;
     static const char *const good[] = {"",
                                        "abc",
                                        "\xc3\xa4",

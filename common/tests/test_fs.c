@@ -25,9 +25,8 @@ static void check_and_remove(const char *path, const char *expected, mode_t mode
     assert_int_equal(unlink(path), 0);
 }
 
-static void a_file_is_read_up_to_the_limit(void **state)
+static void a_file_is_read_up_to_the_limit(void **)
 {
-    (void)state;
     static uint8_t bytes[40000];
     static const uint8_t zeros[32];
     ATL_BUF_AT_EXIT struct atl_buf content = {0};
@@ -41,9 +40,8 @@ static void a_file_is_read_up_to_the_limit(void **state)
     assert_int_equal(unlink("a"), 0);
 }
 
-static void a_proc_file_is_truncated_only_on_request(void **state)
+static void a_proc_file_is_truncated_only_on_request(void **)
 {
-    (void)state;
     char text[5];
     ATL_CLOSE_AT_EXIT int folder = open("/proc/self", O_RDONLY | O_CLOEXEC);
     struct atl_fs_read_options options = {.folder_fd = &folder};
@@ -54,9 +52,8 @@ static void a_proc_file_is_truncated_only_on_request(void **state)
     assert_string_equal(text, "Name");
 }
 
-static void errors_name_the_file_and_the_cause(void **state)
+static void errors_name_the_file_and_the_cause(void **)
 {
-    (void)state;
     char text[8];
     struct atl_error err;
     assert_int_equal(atl_fs_read_text("a", text, sizeof text, NULL, &err), ATL_E_ABSENT);
@@ -69,9 +66,8 @@ static void errors_name_the_file_and_the_cause(void **state)
     assert_int_equal(rmdir("a"), 0);
 }
 
-static void replacing_follows_no_link_and_can_keep_the_mode(void **state)
+static void replacing_follows_no_link_and_can_keep_the_mode(void **)
 {
-    (void)state;
     const struct atl_fs_replace_options exact = {.mode = 0666, .ignore_umask = true};
     const struct atl_fs_replace_options keep = {.keep_attributes = true, .sync = true, .sync_folder = true};
     assert_int_equal(atl_fs_replace("b", "other", 5, NULL, NULL), ATL_OK);
@@ -96,9 +92,8 @@ static int replace_mount_point(void)
     return atl_fs_replace("a", "new", 3, &options, NULL) == ATL_OK ? 0 : 2;
 }
 
-static void a_mount_point_is_overwritten_only_on_request(void **state)
+static void a_mount_point_is_overwritten_only_on_request(void **)
 {
-    (void)state;
     int status = 0;
     assert_int_equal(atl_fs_replace("a", "below", 5, NULL, NULL), ATL_OK);
     assert_int_equal(atl_fs_replace("b", "above", 5, NULL, NULL), ATL_OK);

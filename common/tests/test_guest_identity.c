@@ -12,7 +12,7 @@
 #define NEW            ATL_GUEST_IDENTITY_NEW
 #define LINE(id, text) "#atoll-identity: " #id " " text "\n"
 
-static void the_line_ends_the_first_section(ATL_UNUSED void **state)
+static void the_line_ends_the_first_section(void **)
 {
     static const char *const rows[][2] = {
         {"", LINE(100, OWN)},
@@ -31,7 +31,7 @@ static void the_line_ends_the_first_section(ATL_UNUSED void **state)
     }
 }
 
-static void the_notes_neither_show_it_nor_set_it(ATL_UNUSED void **state)
+static void the_notes_neither_show_it_nor_set_it(void **)
 {
     static const char text[] =
         "#a\n#atoll-identity%3A 100 " OWN "\ndescription: atoll-identity: 100 " FREE "\n";
@@ -48,12 +48,12 @@ static void the_notes_neither_show_it_nor_set_it(ATL_UNUSED void **state)
                         "a\natoll-identity: 100 " FREE);
 }
 
-static bool is_taken(const char *identity, ATL_UNUSED void *user)
+static bool is_taken(const char *identity, void *)
 {
     return strcmp(identity, TAKEN) == 0;
 }
 
-static void each_write_has_its_identity(ATL_UNUSED void **state)
+static void each_write_has_its_identity(void **)
 {
     static const struct {
         const char *text, *present;

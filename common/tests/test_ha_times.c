@@ -3,9 +3,8 @@
 
 #include "ha/times.h"
 
-static void ticks_fit(void **state)
+static void ticks_fit(void **)
 {
-    (void)state;
     for (uint32_t tick = ATL_HA_TICK_MIN_MS; tick <= ATL_HA_TICK_MAX_MS; tick += 50) {
         struct atl_ha_times times = atl_ha_times_of(tick);
         struct atl_error err = {0};
@@ -17,9 +16,8 @@ static void ticks_fit(void **state)
     assert_int_equal(times.lease_wait_ms, 7000);
 }
 
-static void others_are_refused(void **state)
+static void others_are_refused(void **)
 {
-    (void)state;
     static const struct {
         struct atl_ha_times times;
         const char *field;

@@ -15,9 +15,8 @@ static struct atl_error err;
 static struct atl_bytes private_der;
 static struct atl_bytes public_der;
 
-static int create_key(void **state)
+static int create_key(void **)
 {
-    (void)state;
     EVP_PKEY *key = EVP_RSA_gen(2048);
     uint8_t *private_bytes = NULL;
     uint8_t *public_bytes = NULL;
@@ -33,9 +32,8 @@ static int create_key(void **state)
     return 0;
 }
 
-static int free_key(void **state)
+static int free_key(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -53,9 +51,8 @@ static enum atl_code check(const char *ticket, int64_t now, const char **ret_use
     return atl_ticket_check(ticket, "PVE", now, key_of(public_der), &arena, ret_user, &err);
 }
 
-static void a_ticket_lives_two_hours_and_cannot_be_changed(void **state)
+static void a_ticket_lives_two_hours_and_cannot_be_changed(void **)
 {
-    (void)state;
     const int64_t issued_at = 0x65000000;
     char *ticket = atl_ticket_create("PVE", "admin@pve", issued_at, key_of(private_der), &arena);
     assert_int_equal(strncmp(ticket, "PVE:admin@pve:65000000::", 24), 0);
@@ -84,9 +81,8 @@ static void a_ticket_lives_two_hours_and_cannot_be_changed(void **state)
     assert_null(atl_ticket_create("PVE", "a@pve", issued_at, key_of(public_der), &arena));
 }
 
-static void a_ticket_ends_with_the_stamp_of_its_user(void **state)
+static void a_ticket_ends_with_the_stamp_of_its_user(void **)
 {
-    (void)state;
     const char *user = NULL;
     for (account.stamp = 0; account.stamp < 2;) {
         const char *ticket = atl_ticket_create("PVE", account.id, 1000, key_of(private_der), &arena);
@@ -97,9 +93,8 @@ static void a_ticket_ends_with_the_stamp_of_its_user(void **state)
     }
 }
 
-static void a_ticket_carries_its_session_under_the_signature(void **state)
+static void a_ticket_carries_its_session_under_the_signature(void **)
 {
-    (void)state;
     const char *user = NULL;
     struct atl_ticket_key key = key_of(private_der);
     const char *plain = atl_ticket_create("PVE", "a.b@pve", 1000, key, &arena);
@@ -114,9 +109,8 @@ static void a_ticket_carries_its_session_under_the_signature(void **state)
     assert_int_equal(check(ticket, 1000, &user), ATL_E_UNAUTHENTICATED);
 }
 
-static void the_list_of_logouts_is_bounded_and_outlives_the_tickets(void **state)
+static void the_list_of_logouts_is_bounded_and_outlives_the_tickets(void **)
 {
-    (void)state;
     struct atl_buf list ATL_BUF_AT_EXIT = {0};
     for (uint64_t session = 1; session <= ATL_LOGOUTS_MAX; session++) {
         struct atl_buf one ATL_BUF_AT_EXIT = {0};
@@ -133,9 +127,8 @@ static void the_list_of_logouts_is_bounded_and_outlives_the_tickets(void **state
     assert_true(atl_logouts_has(next.data, next.length, 9999));
 }
 
-static void a_csrf_token_belongs_to_user_and_time(void **state)
+static void a_csrf_token_belongs_to_user_and_time(void **)
 {
-    (void)state;
     static const uint8_t key[ATL_CSRF_KEY_SIZE] = {1};
     static const uint8_t other[ATL_CSRF_KEY_SIZE] = {2};
     const int64_t now = 0x65000000;
@@ -151,9 +144,8 @@ static void a_csrf_token_belongs_to_user_and_time(void **state)
     assert_false(atl_csrf_valid("65000000:", "admin@pve", now, key));
 }
 
-static void a_token_is_split_and_its_secret_compared(void **state)
+static void a_token_is_split_and_its_secret_compared(void **)
 {
-    (void)state;
     struct atl_token_text token;
     assert_atl_ok(atl_token_split("a@pve!ci=12345678-1234-4234-8234-123456789012", &arena, &token, &err),
                   &err);
@@ -193,9 +185,8 @@ static const uint8_t *sign(int64_t issued, int64_t life, size_t *ret_size)
     return atl_assertion_sign(&assertion, node_key, &arena, ret_size);
 }
 
-static void an_assertion_has_a_user_and_a_lifetime(void **state)
+static void an_assertion_has_a_user_and_a_lifetime(void **)
 {
-    (void)state;
     uint8_t public_key[ATL_KEY_SIZE];
     atl_assertion_public(node_key, public_key);
     size_t size = 0;

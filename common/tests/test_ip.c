@@ -3,9 +3,8 @@
 
 #include "pure/formats/ip.h"
 
-static void a_prefix_comes_from_the_slash_or_the_netmask(void **state)
+static void a_prefix_comes_from_the_slash_or_the_netmask(void **)
 {
-    (void)state;
     struct atl_cidr address;
     assert_true(atl_cidr_from_text("10.0.0.1", "255.255.254.0", &address));
     assert_int_equal(address.prefix, 23);
@@ -26,9 +25,8 @@ static void a_prefix_comes_from_the_slash_or_the_netmask(void **state)
         assert_false(atl_cidr_from_text(faulty[i], NULL, &address));
 }
 
-static void a_mapped_address_stays_in_its_family(void **state)
+static void a_mapped_address_stays_in_its_family(void **)
 {
-    (void)state;
     const struct atl_cidr mapped = atl_cidr_of("::ffff:10.0.0.1");
     const struct atl_cidr plain = atl_cidr_of("10.0.0.1/0");
     struct atl_ip_range range;
@@ -38,9 +36,8 @@ static void a_mapped_address_stays_in_its_family(void **state)
     assert_false(atl_ip_range_from_text("10.0.0.1-::ffff:10.0.0.2", &range));
 }
 
-static void a_network_has_two_ends(void **state)
+static void a_network_has_two_ends(void **)
 {
-    (void)state;
     const struct atl_cidr small = atl_cidr_of("10.0.1.7/23");
     const struct atl_cidr all = atl_cidr_of("fd00::/0");
     const struct atl_cidr last = atl_cidr_last(&small, 0);

@@ -18,9 +18,8 @@ static void check(const struct atl_message *table, const char *kept, const char 
     assert_string_equal(out.data, kept);
 }
 
-static void a_vm_keeps_only_its_own_disks(void **state)
+static void a_vm_keeps_only_its_own_disks(void **)
 {
-    (void)state;
     check(&atl_msg_qemu_v1_File,
           "scsi0: s:900/vm-900-disk-0.qcow2\nscsihw: virtio-scsi-pci\nserial0: socket\n",
           "net0: virtio,bridge=vmbr0\nhostpci0: 0000:01:00.0\nusb0: host=1-2\nserial1: /dev/ttyS0\nargs: "
@@ -29,9 +28,8 @@ static void a_vm_keeps_only_its_own_disks(void **state)
           "virtiofs0: share\nhookscript: s:snippets/a\nonboot: 1\nboot: order=net0;scsi1\n");
 }
 
-static void a_container_loses_its_mounts_devices_and_raw_lines(void **state)
+static void a_container_loses_its_mounts_devices_and_raw_lines(void **)
 {
-    (void)state;
     check(&atl_msg_lxc_v1_File,
           "mp0: s:900/subvol-900-disk-1.subvol,mp=/a\nrootfs: s:900/vm-900-disk-0.raw\n",
           "net0: name=eth0,bridge=vmbr0\nmp1: /srv,mp=/b\ndev0: /dev/kvm\nlxc.net.0.type: none\n");

@@ -15,18 +15,16 @@ static struct json_object *parse(const char *text)
     return parsed.object;
 }
 
-static void keys_and_values_keep_their_bytes(void **state)
+static void keys_and_values_keep_their_bytes(void **)
 {
-    (void)state;
     struct json_object *object = parse("{\"ä\":\"€ \\n💩ä\"}");
     assert_non_null(object);
     assert_string_equal(json_object_get_string(json_object_object_get(object, "ä")), "€ \n💩ä");
     json_object_put(object);
 }
 
-static void the_rest_of_the_text_stays_strict(void **state)
+static void the_rest_of_the_text_stays_strict(void **)
 {
-    (void)state;
     static const char *const texts[] = {"{}ä",      "{} ä", "1ä",         "[ä]", "[\"\\ä\"]",
                                         "[\"ä\",]", "[\"ä", "[\"\xc3\"]", ""};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)

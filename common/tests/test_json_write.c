@@ -2,18 +2,16 @@
 #include "atl_test.h"
 #include "pure/codec/json_write.h"
 
-static void a_text_cannot_end_its_string(void **state)
+static void a_text_cannot_end_its_string(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_string_equal(atl_json_format(&arena, "{'%s':'x%sy'}", "a\"", "'\",\"b\":\\\n%s"),
                         "{\"a\\\"\":\"x'\\\",\\\"b\\\":\\\\\\n%sy\"}");
     assert_string_equal(atl_json_format(&arena, "'%.*s'", 2, "a\"b"), "\"a\\\"\"");
 }
 
-static void numbers_and_values_keep_their_form(void **state)
+static void numbers_and_values_keep_their_form(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     atl_json_add(&out, "[%d,%u,%" PRId64 ",%zu", -1, UINT32_MAX, INT64_MIN, SIZE_MAX);
     atl_json_add(&out, ",%s,%s,'%s']", "{\"a\":1}", atl_json_bool(false), "");

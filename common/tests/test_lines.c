@@ -7,9 +7,8 @@ static struct atl_arena arena;
 
 #define DECODED(bytes, warnings) atl_text_decode(bytes, sizeof(bytes) - 1, &arena, warnings)
 
-static void every_encoding_gives_the_same_text(void **state)
+static void every_encoding_gives_the_same_text(void **)
 {
-    (void)state;
     const char *expected = "x\u00fc\n\u20ac\n";
     assert_string_equal(DECODED("\xef\xbb\xbfx\u00fc\r\n\xef\xbb\xbf\u20ac\r\r\n\x1a", NULL), expected);
     assert_string_equal(DECODED("x\xfc\r\x80\r", NULL), expected);
@@ -18,9 +17,8 @@ static void every_encoding_gives_the_same_text(void **state)
     assert_string_equal(DECODED("\xfe\xff\xd8\x3d\xde\x00", NULL), "\U0001f600");
 }
 
-static void warnings_name_file_line_and_word_and_are_bounded(void **state)
+static void warnings_name_file_line_and_word_and_are_bounded(void **)
 {
-    (void)state;
     struct atl_warnings warnings = {.arena = &arena, .file = "a.cfg"};
     assert_null(DECODED("one\r\nt\0wo", &warnings));
     assert_null(DECODED("\xff\xfex\0y", NULL));
@@ -31,9 +29,8 @@ static void warnings_name_file_line_and_word_and_are_bounded(void **state)
     assert_int_equal(warnings.dropped, 1);
 }
 
-static void every_separator_gives_the_same_pair(void **state)
+static void every_separator_gives_the_same_pair(void **)
 {
-    (void)state;
     const char text[] = "k: ::1,b#\n\tK = ::1 , b# # why\nk ::1;b#  \nk\u00a0:\u00a0\"::1 b#\"";
     struct atl_lines lines;
     assert_int_equal(atl_lines_init(&lines, text, sizeof text - 1, &arena, NULL), ATL_OK);
@@ -51,9 +48,8 @@ static void every_separator_gives_the_same_pair(void **state)
     assert_int_equal(lines.number, 4);
 }
 
-static void sizes_dates_and_typing_errors_are_recognized(void **state)
+static void sizes_dates_and_typing_errors_are_recognized(void **)
 {
-    (void)state;
     uint64_t count = 0;
     int64_t seconds = 0;
     assert_true(atl_text_size("1.5 GiB", 1 << 20, &count));

@@ -90,9 +90,8 @@ static void a_full_journal_does_not_block_and_losses_are_reported(void **state)
     assert_true(recv(f->journal, text, sizeof text, 0) > 0);
 }
 
-static void without_journald_it_is_one_clean_line_on_stderr(void **state)
+static void without_journald_it_is_one_clean_line_on_stderr(void **)
 {
-    (void)state;
     int fds[2];
     assert_int_equal(pipe(fds), 0);
     int saved = dup(STDERR_FILENO);

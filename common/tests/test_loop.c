@@ -30,9 +30,8 @@ static void record_b(void *user)
     atl_loop_stop(log->loop);
 }
 
-static void timers_fire_by_time_then_by_creation(void **state)
+static void timers_fire_by_time_then_by_creation(void **)
 {
-    (void)state;
     struct log log = {.loop = atl_loop_new()};
     (void)atl_loop_timer(log.loop, 100 * ATL_MS, 0, record_b, &log);
     (void)atl_loop_timer(log.loop, 0, 0, record_a, &log);
@@ -51,9 +50,8 @@ static void stop_at_three(void *user)
     }
 }
 
-static void a_periodic_timer_may_free_itself(void **state)
+static void a_periodic_timer_may_free_itself(void **)
 {
-    (void)state;
     struct log log = {.loop = atl_loop_new()};
     log.timer = atl_loop_timer(log.loop, 0, 100 * ATL_US, stop_at_three, &log);
     atl_loop_run(log.loop);
@@ -74,9 +72,8 @@ static void read_pipe(void *user, unsigned int events)
     }
 }
 
-static void a_descriptor_is_served_until_its_watch_is_freed(void **state)
+static void a_descriptor_is_served_until_its_watch_is_freed(void **)
 {
-    (void)state;
     int fds[2];
     assert_int_equal(pipe(fds), 0);
     struct log log = {.loop = atl_loop_new(), .fd = fds[0]};
@@ -90,9 +87,8 @@ static void a_descriptor_is_served_until_its_watch_is_freed(void **state)
     (void)close(fds[1]);
 }
 
-static void read_message(void *user, unsigned int events)
+static void read_message(void *user, unsigned int)
 {
-    (void)events;
     struct log *log = user;
     char text[8];
     int size = zmq_recv(log->socket, text, sizeof text, ZMQ_DONTWAIT);
@@ -101,9 +97,8 @@ static void read_message(void *user, unsigned int events)
         atl_loop_stop(log->loop);
 }
 
-static void all_messages_of_a_burst_arrive_though_the_descriptor_is_edge_triggered(void **state)
+static void all_messages_of_a_burst_arrive_though_the_descriptor_is_edge_triggered(void **)
 {
-    (void)state;
     void *context = zmq_ctx_new();
     void *pull = zmq_socket(context, ZMQ_PULL);
     void *push = zmq_socket(context, ZMQ_PUSH);
@@ -130,9 +125,8 @@ static void read_slowly(void *user, unsigned int events)
         continue;
 }
 
-static void costly_messages_are_spread_over_rounds(void **state)
+static void costly_messages_are_spread_over_rounds(void **)
 {
-    (void)state;
     void *context = zmq_ctx_new();
     void *pull = zmq_socket(context, ZMQ_PULL);
     void *push = zmq_socket(context, ZMQ_PUSH);
@@ -168,9 +162,8 @@ static void take_long(void *user)
         continue;
 }
 
-static void read_long(void *user, unsigned int events)
+static void read_long(void *user, unsigned int)
 {
-    (void)events;
     take_long(user);
 }
 
@@ -181,9 +174,8 @@ static void take_two_steps(void *user)
     take_long(user);
 }
 
-static void the_heartbeat_goes_on_during_a_long_round(void **state)
+static void the_heartbeat_goes_on_during_a_long_round(void **)
 {
-    (void)state;
     int fds[2];
     assert_int_equal(pipe(fds), 0);
     assert_int_equal(write(fds[1], "x", 1), 1);
@@ -213,9 +205,8 @@ static bool is_flag_set(void *user)
     return *(bool *)user;
 }
 
-static void a_wait_ends_with_its_condition_or_its_timeout(void **state)
+static void a_wait_ends_with_its_condition_or_its_timeout(void **)
 {
-    (void)state;
     struct atl_loop *loop = atl_loop_new();
     bool done = false;
     assert_false(atl_loop_wait(loop, NULL, ATL_MS));

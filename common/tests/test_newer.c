@@ -6,9 +6,8 @@
 
 static ProtobufCMessageUnknownField newer_field = {.tag = 900};
 
-static void unknown_fields_are_found_at_any_depth(void **state)
+static void unknown_fields_are_found_at_any_depth(void **)
 {
-    (void)state;
     Atoll__Test__V1__CreateRequest request = ATOLL__TEST__V1__CREATE_REQUEST__INIT;
     Atoll__Test__V1__Config config = ATOLL__TEST__V1__CONFIG__INIT;
     Atoll__Test__V1__DiskSlot slots[] = {ATOLL__TEST__V1__DISK_SLOT__INIT, ATOLL__TEST__V1__DISK_SLOT__INIT};
@@ -30,9 +29,8 @@ static void unknown_fields_are_found_at_any_depth(void **state)
     assert_string_equal(path, "#900");
 }
 
-static void messages_in_messages_end_somewhere(void **state)
+static void messages_in_messages_end_somewhere(void **)
 {
-    (void)state;
     enum { MANY = 20 };
     Atoll__Test__V1__Row rows[MANY];
     Atoll__Test__V1__Row *members[MANY];
@@ -52,9 +50,8 @@ static void messages_in_messages_end_somewhere(void **state)
     assert_string_equal(path, "#9.9.9.9.9.9.9.9.900");
 }
 
-static void the_newer_version_names_the_field(void **state)
+static void the_newer_version_names_the_field(void **)
 {
-    (void)state;
     static const struct {
         const char *path;
         const char *name;

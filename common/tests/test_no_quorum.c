@@ -12,9 +12,8 @@ enum { REFUSALS = 25 };
 
 static bool store_restarts;
 
-static void refuse(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void refuse(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     struct fixture *f = user;
     struct atl_error error = {0};
     if (f->handled++ >= REFUSALS)
@@ -76,9 +75,8 @@ static void a_lock_is_refused(void **state)
     assert_int_equal(err.reason, ATL_REASON_NO_QUORUM);
 }
 
-static void on_unexpected_result(const struct atl_txn_result *result, void *user)
+static void on_unexpected_result(const struct atl_txn_result *result, void *)
 {
-    (void)user;
     fail_msg("the change ended with code %d", result->code);
 }
 

@@ -38,9 +38,8 @@ static enum atl_code add_job(struct atl_pool *pool, struct job *job, uint32_t ke
     return atl_pool_add(pool, &job->pool_job, NULL);
 }
 
-static void the_loop_gets_a_job_back(void **state)
+static void the_loop_gets_a_job_back(void **)
 {
-    (void)state;
     struct job job;
     struct atl_loop *loop = atl_loop_new();
     struct atl_pool *pool =
@@ -53,9 +52,8 @@ static void the_loop_gets_a_job_back(void **state)
     atl_loop_free(loop);
 }
 
-static void jobs_with_keys_take_turns_and_leave_a_thread_free(void **state)
+static void jobs_with_keys_take_turns_and_leave_a_thread_free(void **)
 {
-    (void)state;
     struct job first, same_key, other_key, refused, plain;
     struct atl_pool *pool = atl_pool_new(&(const struct atl_pool_options){
         .threads = 2, .queue_max = 8, .keyed_threads = 1, .key_queue_max = 1});
@@ -75,9 +73,8 @@ static void jobs_with_keys_take_turns_and_leave_a_thread_free(void **state)
     assert_true(atl_pool_free(&pool));
 }
 
-static void a_full_queue_refuses_and_the_end_drops_waiting_jobs(void **state)
+static void a_full_queue_refuses_and_the_end_drops_waiting_jobs(void **)
 {
-    (void)state;
     struct job waiting, refused;
     /* No thread may take a job with a key. */
     struct atl_pool *pool =

@@ -46,9 +46,8 @@ static void run_shell(struct seen *seen, const char *script, struct atl_process_
     finish_shell(seen);
 }
 
-static void input_goes_in_and_output_comes_out(void **state)
+static void input_goes_in_and_output_comes_out(void **)
 {
-    (void)state;
     struct seen seen;
     run_shell(&seen, "cat; echo err >&2; exit 7",
               (struct atl_process_options){.input = "hello", .input_size = 5, .capture = 4096});
@@ -58,9 +57,8 @@ static void input_goes_in_and_output_comes_out(void **state)
     assert_int_equal(seen.end.signal, 0);
 }
 
-static void output_beyond_the_limit_is_discarded(void **state)
+static void output_beyond_the_limit_is_discarded(void **)
 {
-    (void)state;
     struct seen seen;
     run_shell(&seen, "head -c 300000 /dev/zero | tr '\\0' x; echo end >&2",
               (struct atl_process_options){.capture = 100});
@@ -69,9 +67,8 @@ static void output_beyond_the_limit_is_discarded(void **state)
     assert_int_equal(seen.end.exit_status, 0);
 }
 
-static void a_child_that_takes_too_long_is_killed_with_its_children(void **state)
+static void a_child_that_takes_too_long_is_killed_with_its_children(void **)
 {
-    (void)state;
     struct seen seen;
     int fds[2];
     char byte = 0;
@@ -89,9 +86,8 @@ static void a_child_that_takes_too_long_is_killed_with_its_children(void **state
     assert_true(atl_clock_monotonic() - before < 60 * ATL_SECOND); /* no sleep has run out */
 }
 
-static void the_rest_of_the_process_group_is_killed(void **state)
+static void the_rest_of_the_process_group_is_killed(void **)
 {
-    (void)state;
     struct seen seen;
     run_shell(&seen, "sleep 60 & echo $!", (struct atl_process_options){.capture = 100});
     pid_t left = (pid_t)strtol(seen.output, NULL, 10);
@@ -110,9 +106,8 @@ static void the_rest_of_the_process_group_is_killed(void **state)
     assert_int_equal(atl_process_started(left), 0);
 }
 
-static void the_child_has_a_clean_world(void **state)
+static void the_child_has_a_clean_world(void **)
 {
-    (void)state;
     struct seen seen;
     int fds[2];
     assert_int_equal(pipe(fds), 0);
@@ -134,9 +129,8 @@ static void the_child_has_a_clean_world(void **state)
     (void)close(fds[1]);
 }
 
-static void the_error_names_a_missing_program(void **state)
+static void the_error_names_a_missing_program(void **)
 {
-    (void)state;
     const char *const argv[] = {"atl-no-such-program", NULL};
     const char *const path[] = {"/nonexistent/program", NULL};
     struct atl_error err = {0};
@@ -147,9 +141,8 @@ static void the_error_names_a_missing_program(void **state)
     assert_int_equal(atl_process_run(&options, NULL, NULL, &err), ATL_E_ABSENT);
 }
 
-static void running_gives_the_last_line_of_the_errors(void **state)
+static void running_gives_the_last_line_of_the_errors(void **)
 {
-    (void)state;
     const char *const argv[] = {"sh", "-c", "echo out; echo first >&2; echo 'no space left' >&2; exit 3",
                                 NULL};
     struct atl_error err = {0};
@@ -160,9 +153,8 @@ static void running_gives_the_last_line_of_the_errors(void **state)
     assert_string_equal(output.data, "out\n");
 }
 
-static void freeing_a_process_kills_it(void **state)
+static void freeing_a_process_kills_it(void **)
 {
-    (void)state;
     const char *const argv[] = {"sleep", "60", NULL};
     struct atl_loop *loop = atl_loop_new();
     struct atl_process *process = NULL;
@@ -176,17 +168,15 @@ static void freeing_a_process_kills_it(void **state)
     atl_loop_free(loop);
 }
 
-static bool take_first_line(const uint8_t *bytes, size_t size, void *user)
+static bool take_first_line(const uint8_t *bytes, size_t size, void *)
 {
-    (void)user;
     assert_true(size >= 2);
     assert_memory_equal(bytes, "C\n", 2);
     return false;
 }
 
-static void a_consumer_gets_merged_output_and_can_kill_the_child(void **state)
+static void a_consumer_gets_merged_output_and_can_kill_the_child(void **)
 {
-    (void)state;
     struct seen seen;
     const char *const env[] = {"LC_ALL=C", NULL};
     run_shell(&seen, "echo $LC_ALL >&2; sleep 600",
@@ -195,9 +185,8 @@ static void a_consumer_gets_merged_output_and_can_kill_the_child(void **state)
     assert_int_equal(seen.end.signal, SIGKILL);
 }
 
-static void a_cancellation_kills_the_child(void **state)
+static void a_cancellation_kills_the_child(void **)
 {
-    (void)state;
     const atomic_bool cancel = true;
     const char *const argv[] = {"sleep", "600", NULL};
     const struct atl_process_options options = {.argv = argv, .cancel = &cancel};

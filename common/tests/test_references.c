@@ -39,10 +39,9 @@ static void find_unmarked(const struct atl_message *table, const char *id_field,
     }
 }
 
-static void stored_references_have_marks(void **state)
+static void stored_references_have_marks(void **)
 {
     ATL_BUF_AT_EXIT struct atl_buf found = {0};
-    (void)state;
     atl_buf_text(&found, "");
     for (const struct atl_file_kind *kind = atl_file_kinds; kind->path != NULL; kind++)
         if (kind->table != NULL)
@@ -60,7 +59,7 @@ static void stored_references_have_marks(void **state)
                                     "atoll.recovery.v1.Settings.source-storage\n");
 }
 
-static void a_removal_keeps_the_rest_of_the_file(void **state)
+static void a_removal_keeps_the_rest_of_the_file(void **)
 {
     static const struct {
         const char *path, *name, *before, *after;
@@ -75,7 +74,6 @@ static void a_removal_keeps_the_rest_of_the_file(void **state)
         {"jobs.cfg", "100", "realm-sync: s\n\trealm corp\n\nvzdump: j\n\texclude 100\n",
          "realm-sync: s\n\trealm corp\n\nvzdump: j\n\tall 1\n"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         ATL_BUF_AT_EXIT struct atl_buf text = {0};

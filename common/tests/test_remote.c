@@ -15,9 +15,8 @@ static const void *read_reply(const struct atl_rpc *rpc, const char *body, struc
     return atl_remote_reply_read(rpc, body, strlen(body), arena, &reply, NULL) == ATL_OK ? reply : NULL;
 }
 
-static void a_request_becomes_a_path_and_a_form(void **state)
+static void a_request_becomes_a_path_and_a_form(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_rpc *rpc = &atl_rpc_qemu_v1_Qemu_GetConfig;
     Atoll__Qemu__V1__GetConfigRequest input = pb_qemu_get_config_request();
@@ -38,9 +37,8 @@ static void a_request_becomes_a_path_and_a_form(void **state)
     }
 }
 
-static void a_setting_that_does_not_fit_stays_whole(void **state)
+static void a_setting_that_does_not_fit_stays_whole(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Qemu__V1__GetConfigReply *reply =
         read_reply(&atl_rpc_qemu_v1_Qemu_GetConfig,
@@ -67,9 +65,8 @@ static void a_setting_that_does_not_fit_stays_whole(void **state)
     }
 }
 
-static void an_answer_of_another_shape_is_not_an_empty_one(void **state)
+static void an_answer_of_another_shape_is_not_an_empty_one(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const bodies[] = {"", "[]", "{}", "{\"data\":null}", "{\"data\":1}", "{\"data\":[1]}"};
     for (size_t i = 0; i < ATL_COUNT(bodies); i++) {
@@ -122,9 +119,8 @@ static size_t count_unread(const ProtobufCMessage *reply, struct atl_arena *aren
     return count;
 }
 
-static void the_recorded_answers_of_proxmox_ve_are_read(void **state)
+static void the_recorded_answers_of_proxmox_ve_are_read(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf calls = {0};
     assert_true(atl_test_read(

@@ -33,9 +33,8 @@ static const char *kept(const char *rules, struct atl_retained *backups, size_t 
     return text;
 }
 
-static void later_rules_skip_the_periods_that_earlier_rules_cover(void **state)
+static void later_rules_skip_the_periods_that_earlier_rules_cover(void **)
 {
-    (void)state;
     struct atl_retained series[BACKUPS_MAX];
     for (int64_t i = 0; i < BACKUPS_MAX; i++)
         series[i] = (struct atl_retained){.local_time = at(2026, 1, 31, 22) - i * DAY};
@@ -53,9 +52,8 @@ static void later_rules_skip_the_periods_that_earlier_rules_cover(void **state)
 }
 
 /* 31 December 2019 and 1 January 2020 are in one week. */
-static void a_later_rule_takes_what_an_earlier_one_has_only_skipped(void **state)
+static void a_later_rule_takes_what_an_earlier_one_has_only_skipped(void **)
 {
-    (void)state;
     struct atl_retained backups[] = {{.local_time = at(2020, 1, 1, 11)},
                                      {.local_time = at(2019, 12, 31, 11)},
                                      {.local_time = at(2018, 5, 26, 11)}};
@@ -66,9 +64,8 @@ static void a_later_rule_takes_what_an_earlier_one_has_only_skipped(void **state
     assert_string_equal(kept("keep-weekly=1,keep-monthly=1", backups, 3), "01-01/11 05-26/11 ");
 }
 
-static void protected_backups_stay_and_do_not_count(void **state)
+static void protected_backups_stay_and_do_not_count(void **)
 {
-    (void)state;
     struct atl_retained backups[] = {{.local_time = at(2024, 3, 1, 9), .protected = true},
                                      {.local_time = at(2024, 3, 1, 8)},
                                      {.local_time = at(2024, 2, 29, 8)},
@@ -78,7 +75,7 @@ static void protected_backups_stay_and_do_not_count(void **state)
     assert_string_equal(kept("keep-last=0", backups, 4), "03-01/09 03-01/08 02-29/08 02-01/08 ");
 }
 
-static void a_damaged_backup_takes_the_place_of_no_good_one(ATL_UNUSED void **state)
+static void a_damaged_backup_takes_the_place_of_no_good_one(void **)
 {
     struct atl_retained backups[] = {{.local_time = at(2026, 1, 31, 12), .is_damaged = true},
                                      {.local_time = at(2026, 1, 31, 8)},
@@ -91,18 +88,16 @@ static void a_damaged_backup_takes_the_place_of_no_good_one(ATL_UNUSED void **st
     assert_string_equal(kept("keep-last=1", backups, ATL_COUNT(backups)), "01-31/12 01-31/08 ");
 }
 
-static void unclear_rules_are_refused(void **state)
+static void unclear_rules_are_refused(void **)
 {
-    (void)state;
     static const char *const wrong[] = {"keep-all=1,keep-last=1", "keep-last", "keep-last=-1", "keep=3", "3"};
     struct atl_retention retention;
     for (size_t i = 0; i < ATL_COUNT(wrong); i++)
         assert_int_equal(atl_retention_parse(wrong[i], &retention, NULL), ATL_E_INVALID);
 }
 
-static void only_an_unchanged_name_is_standard(void **state)
+static void only_an_unchanged_name_is_standard(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_archive_name name;
     const struct tm time = {.tm_year = 126, .tm_mday = 31, .tm_hour = 3, .tm_sec = 1};

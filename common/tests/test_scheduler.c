@@ -17,9 +17,8 @@ static int64_t count_pass(int64_t now, void *user)
     return passes->next_after_s != 0 ? now + passes->next_after_s : 0;
 }
 
-static void one_pass_serves_all_wake_ups_at_the_earliest_time(void **state)
+static void one_pass_serves_all_wake_ups_at_the_earliest_time(void **)
 {
-    (void)state;
     struct passes passes = {0};
     struct atl_loop *loop = atl_loop_new();
     struct atl_scheduler *scheduler = atl_scheduler_new(loop, 3600, count_pass, &passes);
@@ -35,9 +34,8 @@ static void one_pass_serves_all_wake_ups_at_the_earliest_time(void **state)
     atl_loop_free(loop);
 }
 
-static void a_pass_runs_at_the_time_that_the_last_one_named(void **state)
+static void a_pass_runs_at_the_time_that_the_last_one_named(void **)
 {
-    (void)state;
     struct passes passes = {.next_after_s = 1};
     struct atl_loop *loop = atl_loop_new();
     struct atl_scheduler *scheduler = atl_scheduler_new(loop, 3600, count_pass, &passes);

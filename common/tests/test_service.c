@@ -67,9 +67,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *where)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status, (void)kind, (void)where;
     return remove(path);
 }
 
@@ -157,9 +156,8 @@ static void expect_notice(struct fixture *f, int fd, const char *expected)
 }
 
 /* The socket may hold only ten notices. When it is full, the service blocks and misses its SIGTERM. */
-static void discard_notice(void *user, unsigned int events)
+static void discard_notice(void *user, unsigned int)
 {
-    (void)events;
     char text[32];
     (void)recv(*(const int *)user, text, sizeof text, 0);
 }

@@ -28,39 +28,34 @@ static enum atl_code do_ok(struct atl_task *task, struct atl_error *err)
     return ATL_OK;
 }
 
-static enum atl_code do_warn(struct atl_task *task, struct atl_error *err)
+static enum atl_code do_warn(struct atl_task *task, struct atl_error *)
 {
-    (void)err;
     atl_task_warn(task, "careful");
     atl_task_warn(task, "twice");
     return ATL_OK;
 }
 
-static enum atl_code do_part(struct atl_task *task, struct atl_error *err)
+static enum atl_code do_part(struct atl_task *task, struct atl_error *)
 {
-    (void)err;
     atl_task_warn(task, "careful");
     atl_task_warn_undone(task, "one is left");
     return ATL_OK;
 }
 
-static enum atl_code do_fail(struct atl_task *task, struct atl_error *err)
+static enum atl_code do_fail(struct atl_task *, struct atl_error *err)
 {
-    (void)task;
     return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "no space left on store 'local'");
 }
 
-static enum atl_code do_die(struct atl_task *task, struct atl_error *err)
+static enum atl_code do_die(struct atl_task *task, struct atl_error *)
 {
-    (void)err;
     atl_task_log(task, "about to die");
     (void)raise(SIGKILL);
     return ATL_OK;
 }
 
-static enum atl_code do_exit(struct atl_task *task, struct atl_error *err)
+static enum atl_code do_exit(struct atl_task *, struct atl_error *)
 {
-    (void)task, (void)err;
     _exit(3);
 }
 
@@ -156,9 +151,8 @@ static int setup(void **state)
     return 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *where)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status, (void)kind, (void)where;
     return remove(path);
 }
 
@@ -280,9 +274,8 @@ static void every_end_has_its_words(void **state)
     }
 }
 
-static void the_status_of_an_older_worker_gets_an_outcome(void **state)
+static void the_status_of_an_older_worker_gets_an_outcome(void **)
 {
-    (void)state;
     static const struct {
         const char *lines;
         enum atl_outcome outcome;
@@ -619,9 +612,8 @@ static void an_end_is_recorded_when_no_new_file_can_be_written(void **state)
     }
 }
 
-static void a_task_of_a_token_belongs_to_the_token_and_its_user(void **state)
+static void a_task_of_a_token_belongs_to_the_token_and_its_user(void **)
 {
-    (void)state;
     assert_true(atl_upid_owned_by("ann@pve", "ann@pve"));
     assert_true(atl_upid_owned_by("ann@pve!ci", "ann@pve"));
     assert_true(atl_upid_owned_by("ann@pve!ci", "ann@pve!ci"));

@@ -11,9 +11,8 @@ static const char rules[] = "node-affinity: a\n\tresources vm:101,ct:102\n\tnode
                             "node-affinity: c\n\tresources vm:104\n\tnodes n1\n\n"
                             "node-affinity: d\n\tresources vm:105\n\tnodes n1\n\tstrict 1\n\tdisable 1\n";
 
-static void each_tie_is_named(void **state)
+static void each_tie_is_named(void **)
 {
-    (void)state;
     static const struct {
         const char *sid, *config, *cause;
     } rows[] = {
@@ -37,9 +36,8 @@ static void each_tie_is_named(void **state)
     }
 }
 
-static void a_restricted_group_of_one_node_ties_resources_without_a_node_rule(void **state)
+static void a_restricted_group_of_one_node_ties_resources_without_a_node_rule(void **)
 {
-    (void)state;
     static const char groups[] = "group: one\n\tnodes n1:2\n\trestricted 1\n\n"
                                  "group: two\n\tnodes n1,n2\n\trestricted 1\n\n"
                                  "group: loose\n\tnodes n1\n";
@@ -56,9 +54,8 @@ static void a_restricted_group_of_one_node_ties_resources_without_a_node_rule(vo
     assert_null(atl_ties_describe(&ties, "vm:104", "", "n1", &arena).text);
 }
 
-static void only_vnets_of_limited_zones_are_listed(void **state)
+static void only_vnets_of_limited_zones_are_listed(void **)
 {
-    (void)state;
     static const char config[] =
         "net0: virtio,bridge=wide\nnet1: virtio,bridge=both\nnet2: virtio,bridge=vmbr0\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

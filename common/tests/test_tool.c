@@ -31,9 +31,8 @@ static void assert_failure(const char *script, struct atl_tool tool, const char 
     assert_string_equal(error.text, expected);
 }
 
-static void a_program_gets_its_input_and_gives_its_output_and_warnings(void **state)
+static void a_program_gets_its_input_and_gives_its_output_and_warnings(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char *output = NULL;
     char *warnings = NULL;
@@ -46,9 +45,8 @@ static void a_program_gets_its_input_and_gives_its_output_and_warnings(void **st
     assert_string_equal(warnings, "hm\n");
 }
 
-static void a_failure_names_the_cause_and_skips_warnings(void **state)
+static void a_failure_names_the_cause_and_skips_warnings(void **)
 {
-    (void)state;
     static const char script[] = "printf 'WARNING: a\\n first\\nlast\\nRefer to x\\n' >&2; exit 3";
     assert_failure(script, (struct atl_tool){0}, "sh failed with 3: last");
     assert_failure(script, (struct atl_tool){.names_cause_first = true, .quotes_cause_alone = true}, "first");
@@ -56,9 +54,8 @@ static void a_failure_names_the_cause_and_skips_warnings(void **state)
     assert_failure("exit 1", (struct atl_tool){.quotes_cause_alone = true}, "sh failed with 1");
 }
 
-static void a_missing_program_names_its_package(void **state)
+static void a_missing_program_names_its_package(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error error = {0};
     const struct atl_tool tool = {.argv = (const char *const[]){"no-such-tool", NULL}, .package = "tools"};
@@ -69,9 +66,8 @@ static void a_missing_program_names_its_package(void **state)
     assert_false(atl_tool_is_missing("sh", 127));
 }
 
-static void a_program_with_a_grant_is_confined(void **state)
+static void a_program_with_a_grant_is_confined(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_tool tool = {.argv = (const char *const[]){"cp", "/a", "/b", NULL},
                                   .grants = {{"--read", "/a"}, {"--write", "/b"}},
@@ -81,9 +77,8 @@ static void a_program_with_a_grant_is_confined(void **state)
     assert_words(argv + 1, "--death-signal TERM --read /a --write /b cp /a /b");
 }
 
-static void the_commands_of_supervisors_have_their_words(void **state)
+static void the_commands_of_supervisors_have_their_words(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_words(ATL_UNIT_CONTROL(&arena, ATL_UNIT_ENABLE_AND_START, "a", "b").argv,
                  "systemctl enable --now a b");
@@ -102,18 +97,16 @@ static void assert_qemu_img(struct atl_qemu_img job, const char *expected)
     assert_words(atl_qemu_img(&job, &arena).argv + 1, expected);
 }
 
-static void qemu_img_gets_a_size_unless_the_backing_image_gives_it(void **state)
+static void qemu_img_gets_a_size_unless_the_backing_image_gives_it(void **)
 {
-    (void)state;
     assert_qemu_img((struct atl_qemu_img){ATL_IMG_CREATE, .format = "qcow2"}, "create -f qcow2 -q a 0");
     assert_qemu_img((struct atl_qemu_img){ATL_IMG_CREATE, .backing = "b"}, "create -b b -q a");
     assert_qemu_img((struct atl_qemu_img){ATL_IMG_CREATE, .backing = "b", .trusts_backing = true},
                     "create -u -b b -q a 0");
 }
 
-static void qemu_img_skips_zeros_only_on_a_target_that_exists(void **state)
+static void qemu_img_skips_zeros_only_on_a_target_that_exists(void **)
 {
-    (void)state;
     struct atl_qemu_img job = {ATL_IMG_CONVERT, .target = "t", .target_format = "raw",
                                .target_is_zero = true};
     assert_qemu_img(job, "convert -O raw a t");
@@ -123,9 +116,8 @@ static void qemu_img_skips_zeros_only_on_a_target_that_exists(void **state)
     assert_qemu_img(job, "convert -n -O raw a t");
 }
 
-static void the_commands_for_disks_end_with_their_device(void **state)
+static void the_commands_for_disks_end_with_their_device(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_words(atl_disk_wipe_signatures("/d", false, &arena).argv, "wipefs --all /d");
     assert_words(atl_disk_wipe_signatures("/d", true, &arena).argv, "wipefs --all --force /d");
@@ -136,9 +128,8 @@ static void the_commands_for_disks_end_with_their_device(void **state)
     assert_string_equal(atl_ext4_check(ATL_EXT4_CHECK, "/d", &arena).grants[0].path, "/d");
 }
 
-static void qmp_skips_events_and_reports_a_rejection_or_an_exit(void **state)
+static void qmp_skips_events_and_reports_a_rejection_or_an_exit(void **)
 {
-    (void)state;
     static const char answers[] = "{\"QMP\":{}}\n{\"return\":{}}\nnoise\n{\"event\":\"X\"}\n{\"return\":7}\n"
                                   "{\"error\":{\"desc\":\"no\"}}\n";
     int ends[2];
@@ -173,9 +164,8 @@ static void note_progress(double share, const char *step, void *user)
     atl_buf_printf(user, "(%.2f %s)", share, step);
 }
 
-static void the_output_of_apt_has_progress_lines_and_errors(void **state)
+static void the_output_of_apt_has_progress_lines_and_errors(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf notes = {0};
     const struct atl_apt apt = {.on_line = note_line, .on_progress = note_progress, .user = &notes};
     assert_null(atl_apt_read_line(&apt, "pmstatus:libc6:amd64:50.0:Unpacking"));
@@ -185,9 +175,8 @@ static void the_output_of_apt_has_progress_lines_and_errors(void **state)
     assert_string_equal(notes.data, "(0.50 Unpacking)(0.25 Retrieving)[E: broken]");
 }
 
-static void messages_give_causes_and_codes(void **state)
+static void messages_give_causes_and_codes(void **)
 {
-    (void)state;
     for (int cause = 0; cause < ATL_FOREIGN_CAUSES; cause++) /* a cause without a row would end the test */
         assert_false(atl_foreign_says("", cause));
     assert_true(

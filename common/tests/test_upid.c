@@ -4,9 +4,8 @@
 #include "pure/base/reason.h"
 #include "pure/base/upid.h"
 
-static void a_upid_is_read_and_written_back(void **state)
+static void a_upid_is_read_and_written_back(void **)
 {
-    (void)state;
     static const char *const texts[] = {
         "UPID:pve1:00001A2B:0F00BA11:65A1B2C3:qmstart:100:root@pam:",
         "UPID:pve-2:FFFFFFFF:100000000:65A1B2C3:vzdump::bob@pve!token:",
@@ -29,9 +28,8 @@ static void a_upid_is_read_and_written_back(void **state)
     assert_string_equal(upid.user, "root@pam");
 }
 
-static void an_invalid_upid_is_refused(void **state)
+static void an_invalid_upid_is_refused(void **)
 {
-    (void)state;
     static const char *const texts[] = {
         "",
         "UPID",
@@ -63,9 +61,8 @@ static void an_invalid_upid_is_refused(void **state)
     assert_int_equal(atl_upid_from_text(text, &upid, NULL), ATL_E_INVALID);
 }
 
-static void parts_that_do_not_fit_are_refused(void **state)
+static void parts_that_do_not_fit_are_refused(void **)
 {
-    (void)state;
     struct atl_upid upid = {.node = "pve1", .type = "qmstart", .id = "100", .user = "root@pam"};
     char text[ATL_UPID_MAX];
     assert_int_equal(atl_upid_to_text(&upid, text, NULL), ATL_OK);
@@ -79,9 +76,8 @@ static void parts_that_do_not_fit_are_refused(void **state)
     assert_string_equal(err.text, "the task's id would be longer than 239 bytes");
 }
 
-static void filters_pass_matching_tasks(void **state)
+static void filters_pass_matching_tasks(void **)
 {
-    (void)state;
     const struct atl_upid upid = {
         .node = "pve1", .start = 1000, .type = "qmstart", .id = "100", .user = "bob@pve"};
     static const struct {
@@ -120,9 +116,8 @@ static void filters_pass_matching_tasks(void **state)
 }
 
 /* REST answers and the stored results of tasks have these texts. */
-static void errors_with_only_a_text_get_reasons(void **state)
+static void errors_with_only_a_text_get_reasons(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         enum atl_code code;
@@ -143,9 +138,8 @@ static void errors_with_only_a_text_get_reasons(void **state)
         assert_int_not_equal(atl_reason_code(reason), ATL_OK);
 }
 
-static void texts_without_a_code_have_phrases(void **state)
+static void texts_without_a_code_have_phrases(void **)
 {
-    (void)state;
     assert_true(
         atl_reason_has_phrase("invalid format - name: property is missing", ATL_PHRASE_NAME_IS_MISSING));
     assert_true(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_NAMES_STORAGE));

@@ -5,9 +5,8 @@
 
 #define DISK "local:100/vm-100-disk-0.raw"
 
-static void the_folder_decides_who_owns_a_volume(void **state)
+static void the_folder_decides_who_owns_a_volume(void **)
 {
-    (void)state;
     assert_int_equal(atl_volid_owner(DISK), 100);
     assert_int_equal(atl_volid_owner("local:101/vm-100-disk-0.raw"), 101);
     assert_int_equal(atl_volid_owner("local:101/data.raw"), 101);
@@ -19,9 +18,8 @@ static void the_folder_decides_who_owns_a_volume(void **state)
     assert_int_equal(atl_volid_owner("none"), 0);
 }
 
-static void every_spelling_in_a_file_is_found(void **state)
+static void every_spelling_in_a_file_is_found(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         bool named;
@@ -41,9 +39,8 @@ static void every_spelling_in_a_file_is_found(void **state)
             fail_msg("wrong answer for %s", cases[i].text);
 }
 
-static void the_copy_of_a_full_folder_has_room(void **state)
+static void the_copy_of_a_full_folder_has_room(void **)
 {
-    (void)state;
     const uint64_t mib = UINT64_C(1) << 20;
     assert_int_equal(atl_volid_fitted_quota(32 * mib, 32 * mib), 32 * mib);
     assert_int_equal(atl_volid_fitted_quota(32 * mib, 33648640), 33 * mib);

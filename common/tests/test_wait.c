@@ -9,9 +9,8 @@
 #include "io/wait.h"
 #include "pure/base/backoff.h"
 
-static void a_wait_ends_at_its_deadline_and_not_after_its_period(void **state)
+static void a_wait_ends_at_its_deadline_and_not_after_its_period(void **)
 {
-    (void)state;
     struct atl_wait wait = atl_wait_begin(ATL_MS, ATL_HOUR);
     while (atl_wait_pause(&wait)) {
     }
@@ -20,18 +19,16 @@ static void a_wait_ends_at_its_deadline_and_not_after_its_period(void **state)
     assert_false(atl_wait_pause(&wait));
 }
 
-static void three_tries_have_two_pauses(void **state)
+static void three_tries_have_two_pauses(void **)
 {
-    (void)state;
     struct atl_wait wait = atl_wait_tries(3, 0);
     assert_true(atl_wait_pause(&wait));
     assert_true(atl_wait_pause(&wait));
     assert_false(atl_wait_pause(&wait));
 }
 
-static void a_cancellation_ends_a_wait_without_a_deadline(void **state)
+static void a_cancellation_ends_a_wait_without_a_deadline(void **)
 {
-    (void)state;
     atomic_bool cancel = false;
     struct atl_wait wait = atl_wait_begin(ATL_NO_TIMEOUT, 0);
     wait.cancel = &cancel;
@@ -42,9 +39,8 @@ static void a_cancellation_ends_a_wait_without_a_deadline(void **state)
     assert_false(atl_wait_sleep(ATL_HOUR, &cancel));
 }
 
-static void a_pause_doubles_up_to_its_limit(void **state)
+static void a_pause_doubles_up_to_its_limit(void **)
 {
-    (void)state;
     assert_int_equal(atl_backoff_next(0, 10, 45), 10);
     assert_int_equal(atl_backoff_next(22, 10, 45), 44);
     assert_int_equal(atl_backoff_next(23, 10, 45), 45);
@@ -53,9 +49,8 @@ static void a_pause_doubles_up_to_its_limit(void **state)
     assert_int_equal(atl_backoff(10, INT64_MAX, INT64_MAX), INT64_MAX);
 }
 
-static void a_lock_excludes_others_until_its_release(void **state)
+static void a_lock_excludes_others_until_its_release(void **)
 {
-    (void)state;
     char path[] = "/tmp/atl-lock-XXXXXX";
     ATL_CLOSE_AT_EXIT int other = mkstemp(path);
     ATL_CLOSE_AT_EXIT int fd = -1;

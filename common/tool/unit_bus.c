@@ -52,9 +52,8 @@ struct job {
     char result[32];
 };
 
-static int on_job_removed(sd_bus_message *message, void *user, sd_bus_error *error)
+static int on_job_removed(sd_bus_message *message, void *user, sd_bus_error *)
 {
-    (void)error;
     struct job *job = user;
     const char *path = NULL;
     const char *result = NULL;

@@ -133,9 +133,8 @@ struct wait_op {
     bool done;
 };
 
-static void on_acquired(struct atl_treelock *lock, const struct atl_error *err, void *user)
+static void on_acquired(struct atl_treelock *, const struct atl_error *err, void *user)
 {
-    (void)lock;
     struct wait_op *op = user;
     if (err != NULL)
         op->error = *err;
@@ -204,10 +203,8 @@ void atl_treelock_release_wait(struct atl_bus *bus, struct atl_treelock *lock)
     (void)ended;
 }
 
-static void on_unlocked(const struct atl_reply *reply, void *user)
+static void on_unlocked(const struct atl_reply *, void *)
 {
-    (void)reply;
-    (void)user;
 }
 
 void atl_treelock_release(struct atl_bus *bus, struct atl_treelock *lock)

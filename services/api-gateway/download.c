@@ -31,7 +31,7 @@ void gateway_download_free(struct gateway_call *call)
     free(download);
 }
 
-static void on_source(void *user, ATL_UNUSED unsigned int events)
+static void on_source(void *user, unsigned int)
 {
     struct gateway_download *download = user;
     struct gateway_call *call = download->call;

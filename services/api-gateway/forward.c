@@ -83,7 +83,7 @@ static size_t on_upload_data(struct atl_http_request *request, const char *bytes
     return count > 0 ? (size_t)count : 0;
 }
 
-static void on_upload_end(ATL_UNUSED struct atl_http_request *request)
+static void on_upload_end(struct atl_http_request *)
 {
     /* site-agent knows the length, and answers by itself. */
 }

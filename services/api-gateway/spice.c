@@ -122,9 +122,8 @@ static void on_offer(const struct atl_reply *reply, void *user)
                                             ATL_WRITE, on_bytes, tunnel);
 }
 
-static void on_head(void *user, unsigned int events)
+static void on_head(void *user, unsigned int)
 {
-    (void)events;
     struct tunnel *tunnel = user;
     const struct gateway_options *options = &tunnel->spice->gateway->options;
     struct atl_buf *head = &tunnel->ends[1].unsent;
@@ -183,9 +182,8 @@ static void on_pause_end(void *user)
     atl_watch_set(spice->watch, ATL_READ);
 }
 
-static void on_accept(void *user, unsigned int events)
+static void on_accept(void *user, unsigned int)
 {
-    (void)events;
     struct gateway_spice *spice = user;
     struct atl_loop *loop = spice->gateway->options.loop;
     int fd = accept4(spice->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);

@@ -58,10 +58,9 @@ static struct gateway_upload *upload_of(const struct atl_http_request *request)
     return ((const struct gateway_call *)request->user)->upload;
 }
 
-static void on_cancelled(const struct atl_reply *reply, void *user)
+static void on_cancelled(const struct atl_reply *reply, void *)
 {
     (void)reply; /* if the call failed, the agent drops the upload after its own time limit */
-    (void)user;
 }
 
 static void cancel_upload(struct gateway *gateway, const char *node, char *handle)

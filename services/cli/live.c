@@ -15,9 +15,8 @@
 
 enum { TIMEOUT_US = 450 * 1000 }; /* longest acceptable delay after a key press */
 
-static void on_timeout(int number)
+static void on_timeout(int)
 {
-    (void)number;
     _exit(0);
 }
 

@@ -183,9 +183,8 @@ static enum atl_code print_status(const struct pve_op *op)
 
 /* --- the import --- */
 
-static void print_log_line(const char *line, void *user)
+static void print_log_line(const char *line, void *)
 {
-    (void)user;
     (void)fprintf(stderr, "%s\n", line);
 }
 

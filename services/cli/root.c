@@ -43,9 +43,8 @@ static const char *fingerprint_of(const struct cli_transport *transport, const c
     return found ?: "";
 }
 
-static void keep_open(void *self)
+static void keep_open(void *)
 {
-    (void)self;
 }
 
 static enum atl_code refuse_host(const struct cli_args *args, struct atl_error *err)

@@ -170,9 +170,8 @@ enum atl_code cli_task_read(const struct cli_transport *transport, const char *u
     return code;
 }
 
-static void print_line(const char *line, void *user)
+static void print_line(const char *line, void *)
 {
-    (void)user;
     (void)puts(line);
 }
 
@@ -181,9 +180,8 @@ enum atl_code cli_task_follow(const struct cli_transport *transport, const char 
     return cli_task_read(transport, upid, print_line, NULL, err);
 }
 
-void cli_warn_of_line(const char *line, void *user)
+void cli_warn_of_line(const char *line, void *)
 {
-    (void)user;
     if (atl_log_line_read(line, &line) == ATL_LINE_WARNING)
         cli_warn(line);
 }

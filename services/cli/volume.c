@@ -21,9 +21,8 @@ bool cli_volume_handles(const struct atl_rpc *rpc)
 }
 
 /* Standard output may carry the stream. Scripts read the new volume's id there. */
-static void print_line(const char *line, void *user)
+static void print_line(const char *line, void *)
 {
-    (void)user;
     if (atl_log_line_read(line, NULL) != ATL_LINE_RESULT)
         (void)fprintf(atl_reason_has_phrase(line, ATL_PHRASE_VOLUME_IMPORTED) ? stdout : stderr, "%s\n",
                       line);

@@ -7,7 +7,7 @@
 #include "pure/base/text.h"
 #include "vm/volumes/operation.h"
 
-static enum atl_code settle_nothing(ATL_UNUSED struct compute_op *op, ATL_UNUSED struct atl_error *err)
+static enum atl_code settle_nothing(struct compute_op *, struct atl_error *)
 {
     return ATL_OK;
 }

@@ -191,11 +191,10 @@ static void on_readlink(fuse_req_t request, fuse_ino_t id)
     (void)fuse_reply_readlink(request, fs_find(fs_of(request), inode_of(request, id)->path).bytes);
 }
 
-static void on_statfs(fuse_req_t request, fuse_ino_t id)
+static void on_statfs(fuse_req_t request, fuse_ino_t)
 {
     const struct fs_index *stored = &fs_of(request)->stored;
     size_t used = 0;
-    (void)id;
     for (size_t i = 0; i < stored->count; i++)
         used += stored->entries[i]->size;
     fsblkcnt_t free_blocks = used < TREE_BYTES_MAX ? (TREE_BYTES_MAX - used) / BLOCK_BYTES : 0;
@@ -248,37 +247,31 @@ static void answer_part(fuse_req_t request, const struct atl_buf *whole, size_t 
     (void)fuse_reply_buf(request, rest > 0 ? whole->data + offset : NULL, size < rest ? size : rest);
 }
 
-static void on_read(fuse_req_t request, fuse_ino_t id, size_t size, off_t offset, struct fuse_file_info *info)
+static void on_read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, struct fuse_file_info *info)
 {
     const struct fs_handle *handle = handle_of(info);
-    (void)id;
     answer_part(request, &handle->content, size, offset);
 }
 
-static void on_write(fuse_req_t request, fuse_ino_t id, const char *bytes, size_t size, off_t offset,
+static void on_write(fuse_req_t request, fuse_ino_t, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *info)
 {
-    (void)id;
     if (!refuse_on(request, fs_write(fs_of(request), handle_of(info), bytes, size, offset)))
         (void)fuse_reply_write(request, size);
 }
 
-static void on_flush(fuse_req_t request, fuse_ino_t id, struct fuse_file_info *info)
+static void on_flush(fuse_req_t request, fuse_ino_t, struct fuse_file_info *info)
 {
-    (void)id;
     (void)fuse_reply_err(request, fs_flush(fs_of(request), handle_of(info)));
 }
 
-static void on_fsync(fuse_req_t request, fuse_ino_t id, int only_data, struct fuse_file_info *info)
+static void on_fsync(fuse_req_t request, fuse_ino_t, int, struct fuse_file_info *info)
 {
-    (void)id;
-    (void)only_data;
     (void)fuse_reply_err(request, fs_sync(fs_of(request), handle_of(info)));
 }
 
-static void on_release(fuse_req_t request, fuse_ino_t id, struct fuse_file_info *info)
+static void on_release(fuse_req_t request, fuse_ino_t, struct fuse_file_info *info)
 {
-    (void)id;
     (void)fuse_reply_err(request, fs_release(fs_of(request), handle_of(info)));
 }
 
@@ -305,10 +298,9 @@ static void on_rmdir(fuse_req_t request, fuse_ino_t parent, const char *name)
     answer_removal(request, path, fs_rmdir(fs_of(request), path));
 }
 
-static void on_mkdir(fuse_req_t request, fuse_ino_t parent, const char *name, mode_t mode)
+static void on_mkdir(fuse_req_t request, fuse_ino_t parent, const char *name, mode_t)
 {
     const char *path = child_of(request, parent, name);
-    (void)mode;
     if (!refuse_on(request, fs_mkdir(fs_of(request), path)))
         answer_entry(request, path);
 }
@@ -355,26 +347,22 @@ static void on_opendir(fuse_req_t request, fuse_ino_t id, struct fuse_file_info 
     (void)fuse_reply_open(request, info);
 }
 
-static void on_readdir(fuse_req_t request, fuse_ino_t id, size_t size, off_t offset,
-                       struct fuse_file_info *info)
+static void on_readdir(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, struct fuse_file_info *info)
 {
-    (void)id;
     answer_part(request, handle_of(info), size, offset);
 }
 
-static void on_releasedir(fuse_req_t request, fuse_ino_t id, struct fuse_file_info *info)
+static void on_releasedir(fuse_req_t request, fuse_ino_t, struct fuse_file_info *info)
 {
     struct atl_buf *listing = handle_of(info);
-    (void)id;
     session_of(request)->listing_bytes -= listing->capacity;
     atl_buf_done(listing);
     free(listing);
     (void)fuse_reply_err(request, 0);
 }
 
-static void on_init(void *user, struct fuse_conn_info *connection)
+static void on_init(void *, struct fuse_conn_info *connection)
 {
-    (void)user;
     connection->want |= connection->capable & FUSE_CAP_CACHE_SYMLINKS;
 }
 

@@ -64,10 +64,9 @@ static void on_turn(void *user)
         session->turn = atl_loop_timer(session->loop, SETTLE_EVERY, 0, on_turn, session);
 }
 
-static void on_readable(void *user, unsigned int events)
+static void on_readable(void *user, unsigned int)
 {
     struct fs_session *session = user;
-    (void)events;
     if (session->is_due)
         return;
     atl_timer_free(session->turn);

@@ -41,7 +41,7 @@ struct pass {
 
 /* --- inspections --- */
 
-static void on_inspected(ATL_UNUSED const struct atl_reply *reply, void *user)
+static void on_inspected(const struct atl_reply *, void *user)
 {
     struct inspection *inspection = user;
     inspection->is_running = false;
@@ -157,7 +157,7 @@ static void move_template(struct atl_oneshot *call, const struct fleet *fleet)
     (void)!ATL_CALL(fleet_root(call), cluster_v1_ClusterConfig_MoveTemplate, &request, NULL, NULL);
 }
 
-static void on_last_file(const char *path, ATL_UNUSED const struct atl_file *file, void *txn)
+static void on_last_file(const char *path, const struct atl_file *, void *txn)
 {
     atl_txn_delete(txn, path);
 }
@@ -277,7 +277,7 @@ static void on_tree_batch(void *leader)
     ((struct leader *)leader)->has_news = true;
 }
 
-static enum atl_code lead_fleets(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code lead_fleets(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct leader *leader = atl_arena_new(call->arena, struct leader); /* inspections outlive this function */
     *leader = (struct leader){.call = call, .arena = call->arena};

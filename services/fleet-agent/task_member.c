@@ -223,7 +223,7 @@ static enum atl_code work_on_member(struct atl_oneshot *call, const Atoll__Fleet
 }
 
 static enum atl_code name_job(struct atl_oneshot *call, const Atoll__Fleet__V1__WorkRequest *in,
-                              ATL_UNUSED struct atl_error *err)
+                              struct atl_error *)
 {
     call->task_id = in->name;
     return ATL_OK;

@@ -15,10 +15,9 @@
 
 #define DEADLINE (10 * ATL_SECOND)
 
-static void on_migration_started(const struct atl_reply *reply, void *user)
+static void on_migration_started(const struct atl_reply *reply, void *)
 {
     const Atoll__Task__V1__TaskRef *ref = (const void *)reply->output;
-    (void)user;
     if (reply->code == ATL_OK)
         atl_log(ATL_NOTICE, "balance-moves", "task %s", ref->upid);
     else
@@ -74,12 +73,11 @@ static void add_rows(Atoll__Ha__V1__BalanceReply *reply, Atoll__Ha__V1__Move *co
 }
 
 /* Runs the core in advise mode, without the pause that follows earlier advice. */
-static void reply_with_balance(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void reply_with_balance(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Ha__V1__ManagerView *view = crm_view_as_manager(user, arena);
     Atoll__Ha__V1__BalanceReply reply = pb_ha_balance_reply();
-    (void)input;
     view->has_balance_idle_ms = false;
     view->settings->rebalance = atl_arena_strdup(arena, "advise");
     const Atoll__Ha__V1__ManagerPlan *plan = crm_round(view, arena);

@@ -176,10 +176,8 @@ static void on_heartbeat_changed(const char *path, const struct atl_file *file, 
     crm_change_time_update(user, path, file == NULL);
 }
 
-static void on_file_changed(const char *path, const struct atl_file *file, void *user)
+static void on_file_changed(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     crm_wake(user);
 }
 

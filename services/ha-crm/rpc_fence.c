@@ -41,9 +41,8 @@ static enum atl_code check_password_kept(const struct crm *crm,
 
 /* Checks a PUT, which also adds the device if the node has none. */
 static enum atl_code prepare_device(const struct atl_objects *config, struct atl_change *change,
-                                    struct atl_txn *txn, struct atl_error *err)
+                                    struct atl_txn *, struct atl_error *err)
 {
-    (void)txn;
     if (change->verb != ATL_PUT)
         return ATL_OK;
     const Atoll__Ha__V1__SetFencingRequest *params = (const void *)change->input;

@@ -232,9 +232,8 @@ static enum atl_code start_again(const struct crm *crm, struct atl_request *requ
 }
 
 static enum atl_code prepare_resource(const struct atl_objects *config, struct atl_change *change,
-                                      struct atl_txn *txn, struct atl_error *err)
+                                      struct atl_txn *, struct atl_error *err)
 {
-    (void)txn;
     if (change->verb == ATL_POST)
         return prepare_addition(change, config->arena, err);
     if (change->verb == ATL_DELETE) {
@@ -304,14 +303,12 @@ static enum atl_code need_online(const struct crm *crm, const char *node, struct
 }
 
 static enum atl_code request_move(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
+                                  struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
     const Atoll__Ha__V1__MoveRequest *params = (const void *)input;
     struct crm *crm = user;
     struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
-    (void)errors;
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
     ATL_TRY(crm_need_node(crm, params->node, err));
     ATL_TRY(need_online(crm, params->node, atl_request_arena(request), err));
@@ -416,10 +413,8 @@ static enum atl_code set_state_stopped(struct crm *crm, struct atl_arena *arena,
 }
 
 static enum atl_code request_stop(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
+                                  struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)errors;
     const Atoll__Ha__V1__StopRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_objects config;

@@ -92,10 +92,9 @@ enum atl_code crm_rpc_rule(struct crm *crm, struct atl_request *request,
 }
 
 /* Checks that a new or changed rule is complete, and compatible with the other rules. */
-static enum atl_code check_rule(const struct atl_objects *config, struct atl_change *change,
-                                struct atl_txn *txn, struct atl_error *err)
+static enum atl_code check_rule(const struct atl_objects *config, struct atl_change *change, struct atl_txn *,
+                                struct atl_error *err)
 {
-    (void)txn;
     Atoll__Ha__V1__Rule **rules = NULL;
     size_t count = 0;
     if (change->verb == ATL_DELETE)
@@ -137,9 +136,8 @@ static enum atl_code expand_sids(const struct crm *crm, char **list, struct atl_
 
 /* Replaces the input with one that has full sids, and refuses a change of the type. */
 static enum atl_code prepare_rule(const struct atl_objects *config, struct atl_change *change,
-                                  struct atl_txn *txn, struct atl_error *err)
+                                  struct atl_txn *, struct atl_error *err)
 {
-    (void)txn;
     if (change->verb == ATL_DELETE)
         return ATL_OK;
     if (change->verb == ATL_POST) {

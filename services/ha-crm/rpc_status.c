@@ -231,12 +231,11 @@ static void add_resources(struct show_op *show_op)
         add_resource(show_op, all[i]);
 }
 
-static void count_armed(const char *path, const struct atl_file *file, void *user)
+static void count_armed(const char *, const struct atl_file *file, void *user)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Ha__V1__Heartbeat *heartbeat =
         (const void *)atl_unpack(&atl_msg_ha_v1_Heartbeat, file->bytes, file->size, &arena);
-    (void)path;
     *(size_t *)user += heartbeat != NULL && heartbeat->armed;
 }
 
@@ -334,9 +333,8 @@ static char *finish_json(struct show_op *show_op)
 }
 
 void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
-                            const Atoll__Ha__V1__ManagerStatusRequest *in)
+                            const Atoll__Ha__V1__ManagerStatusRequest *)
 {
-    (void)in;
     struct show_op show_op = {.crm = crm, .arena = atl_request_arena(request)};
     Atoll__Ha__V1__ManagerStatusReply reply = pb_ha_manager_status_reply();
     const Atoll__Ha__V1__Manager *manager =
@@ -363,14 +361,10 @@ void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
 
 /* --- requests for the manager --- */
 
-static enum atl_code request_arm(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
+static enum atl_code request_arm(struct atl_request *request, const ProtobufCMessage *, struct atl_txn *txn,
+                                 void *, struct atl_errors *, struct atl_error *err)
 {
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
-    (void)input;
-    (void)user;
-    (void)errors;
     ha_request.kind = atl_arena_strdup(atl_request_arena(request), "arm");
     return crm_queue_request(request, txn, &ha_request, err);
 }
@@ -381,13 +375,10 @@ void crm_rpc_arm(struct crm *crm, struct atl_request *request, const Atoll__Ha__
 }
 
 static enum atl_code request_disarm(struct atl_request *request, const ProtobufCMessage *input,
-                                    struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                    struct atl_error *err)
+                                    struct atl_txn *txn, void *, struct atl_errors *, struct atl_error *err)
 {
     const Atoll__Ha__V1__DisarmRequest *params = (const void *)input;
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
-    (void)user;
-    (void)errors;
     ha_request.kind = atl_arena_strdup(atl_request_arena(request), "disarm");
     ha_request.resource_mode = params->resource_mode;
     return crm_queue_request(request, txn, &ha_request, err);
@@ -399,13 +390,12 @@ void crm_rpc_disarm(struct crm *crm, struct atl_request *request, const Atoll__H
 }
 
 static enum atl_code request_maintenance(struct atl_request *request, const ProtobufCMessage *input,
-                                         struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                         struct atl_txn *txn, void *user, struct atl_errors *,
                                          struct atl_error *err)
 {
     const Atoll__Ha__V1__NodeRequest *params = (const void *)input;
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
     bool enable = strcmp(atl_request_rpc(request)->name, "atoll.ha.v1.Ha.EnableMaintenance") == 0;
-    (void)errors;
     enum atl_code code = crm_need_node(user, params->node, err);
     ha_request.kind =
         atl_arena_strdup(atl_request_arena(request), enable ? "maintenance-on" : "maintenance-off");

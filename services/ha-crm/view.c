@@ -95,9 +95,8 @@ static Atoll__Ha__V1__NodeView *node_of(struct view_op *view_op, const char *nam
 }
 
 /* Adds the node of a state file. The node may have left the cluster. */
-static void node_file(const char *path, const struct atl_file *file, void *user)
+static void node_file(const char *path, const struct atl_file *, void *user)
 {
-    (void)file;
     (void)node_of(user, strrchr(path, '/') + 1);
 }
 
@@ -192,7 +191,7 @@ struct replica_check {
     int64_t seen;
 };
 
-static void judge_replica(ATL_UNUSED const char *path, const struct atl_file *file, void *user)
+static void judge_replica(const char *, const struct atl_file *file, void *user)
 {
     const struct replica_check *check = user;
     struct view_op *view_op = check->view_op;
@@ -516,10 +515,8 @@ static void build_view(struct view_op *view_op)
     add_nodes(view_op);
 }
 
-static void note_file(const char *path, const struct atl_file *file, void *user)
+static void note_file(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     *(bool *)user = true;
 }
 
@@ -599,11 +596,10 @@ static int by_guest(const void *a, const void *b)
     return ATL_COMPARE(one, other);
 }
 
-static void add_location(const char *path, const struct atl_file *file, void *user)
+static void add_location(const char *path, const struct atl_file *, void *user)
 {
     struct crm_locations *locations = user;
     Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
-    (void)file;
     if (!parse_guest_path(path, locations->arena, &guest))
         return;
     ATL_APPEND(locations->arena, locations->location, locations->count, &locations->capacity,

@@ -165,24 +165,19 @@ void lrm_wake(struct lrm *lrm)
 
 /* --- change notifications --- */
 
-static void tree_changed(const char *path, const struct atl_file *file, void *user)
+static void tree_changed(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     lrm_wake(user);
 }
 
-static void report_changed(const char *path, const struct atl_file *file, void *user)
+static void report_changed(const char *, const struct atl_file *, void *user)
 {
     struct lrm *lrm = user;
-    (void)path;
-    (void)file;
     lrm->report_changed_ms = lrm_now_ms();
 }
 
-static void guest_changed(const struct atl_bus_event *event, void *user)
+static void guest_changed(const struct atl_bus_event *, void *user)
 {
-    (void)event;
     lrm_poll_guests(user);
 }
 

@@ -49,7 +49,7 @@ struct mac_search {
     bool is_found;
 };
 
-static void search_mac(ATL_UNUSED const char *path, const struct atl_file *file, void *user)
+static void search_mac(const char *, const struct atl_file *file, void *user)
 {
     struct mac_search *search = user;
     search->is_found = search->is_found || strcasestr(file->bytes, search->mac) != NULL;

@@ -268,10 +268,9 @@ void sdn_reconcile_soon(struct sdn *sdn)
         sdn->soon = atl_loop_timer(sdn->loop, RECONCILE_DELAY + pause, 0, on_delay_elapsed, sdn);
 }
 
-static void on_kernel_change(void *user, unsigned int events)
+static void on_kernel_change(void *user, unsigned int)
 {
     struct sdn *sdn = user;
-    (void)events;
     sdn->driver->events_drain(sdn->host);
     sdn_zones_on_kernel_change(sdn->zones);
     sdn_reconcile_soon(sdn);

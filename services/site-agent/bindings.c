@@ -83,7 +83,7 @@ static void begin_bindings(const struct site_agent *agent, const struct site_lin
 }
 
 /* After a conflict, another node or an earlier review has made the change. */
-static void on_bindings_stored(const struct atl_txn_result *result, ATL_UNUSED void *user)
+static void on_bindings_stored(const struct atl_txn_result *result, void *)
 {
     if (result->code != ATL_OK && result->code != ATL_E_CONFLICT)
         atl_log(ATL_ERROR, "rules-not-bound", "cannot update the rules on the guests of sites: %s",

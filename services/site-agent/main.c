@@ -25,7 +25,7 @@ static void on_review(void *agent)
     site_streams_review(agent);
 }
 
-static enum atl_code start(struct atl_program *program, void **ret_self, ATL_UNUSED struct atl_error *err)
+static enum atl_code start(struct atl_program *program, void **ret_self, struct atl_error *)
 {
     struct site_agent *agent = atl_new0(struct site_agent);
     const struct atl_pool_options threads = {.loop = program->loop, .threads = 128, .queue_max = 128};

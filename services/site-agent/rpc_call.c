@@ -145,7 +145,7 @@ static void pass_offer(Atoll__Site__V1__Answer *answer, void *user)
     (void)eventfd_write(op->offer_fd, 1);
 }
 
-static void on_offer(void *user, ATL_UNUSED unsigned int events)
+static void on_offer(void *user, unsigned int)
 {
     struct site_call_op *op = user;
     const Atoll__Site__V1__Answer *offer = atomic_load(&op->offer);

@@ -34,7 +34,7 @@ static void on_probe_done(struct atl_pool_job *job)
     free(op);
 }
 
-static void on_probe_late(ATL_UNUSED struct atl_request *request, ATL_UNUSED bool cancelled, void *link)
+static void on_probe_late(struct atl_request *, bool, void *link)
 {
     atomic_store(&((struct site_link *)link)->is_closed, true);
 }

@@ -56,7 +56,7 @@ static enum atl_code find_subject(struct site_agent *agent, struct atl_request *
 }
 
 static enum atl_code list_sites(struct site_agent *agent, struct atl_request *request,
-                                ATL_UNUSED const Atoll__Site__V1__ListRequest *in, struct atl_error *err)
+                                const Atoll__Site__V1__ListRequest *, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;

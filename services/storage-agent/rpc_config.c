@@ -86,11 +86,10 @@ struct edit_op {
     bool has_result;   /* the last transaction has succeeded or failed */
 };
 
-static enum atl_code build_transaction(struct atl_request *request, const ProtobufCMessage *input,
+static enum atl_code build_transaction(struct atl_request *, const ProtobufCMessage *input,
                                        struct atl_txn *txn, void *user, struct atl_errors *errors,
                                        struct atl_error *err)
 {
-    (void)request;
     const struct edit_op *op = user;
     struct storage_job *job = op->job;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -116,9 +115,8 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     return ATL_OK;
 }
 
-static void on_transaction_result(const struct atl_txn_result *result, void *user)
+static void on_transaction_result(const struct atl_txn_result *, void *user)
 {
-    (void)result;
     struct edit_op *op = user;
     op->has_result = true;
     storage_pusher_wake(op->job->agent->pusher);

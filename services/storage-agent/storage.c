@@ -142,10 +142,8 @@ static void on_cache_batch(void *user)
     atl_edits_on_cache_update(agent->edits);
 }
 
-static void on_config_change(const char *path, const struct atl_file *file, void *user)
+static void on_config_change(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     struct storage_agent *agent = user;
     storage_pusher_wake(agent->pusher);
     storage_secrets_request_sweep(agent);

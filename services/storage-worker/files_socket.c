@@ -39,9 +39,8 @@ static void on_helper_ended(const struct atl_process_end *end, void *user)
 }
 
 /* The helper has the agent's user, so that new files belong to the agent. */
-static void on_connection(void *user, unsigned int events)
+static void on_connection(void *user, unsigned int)
 {
-    (void)events;
     struct worker_files *files = user;
     struct ucred peer;
     socklen_t size = sizeof peer;

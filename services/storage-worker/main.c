@@ -120,9 +120,8 @@ static void start_driver(struct place *place)
     forget_driver(place);
 }
 
-static void on_request(void *user, unsigned int events)
+static void on_request(void *user, unsigned int)
 {
-    (void)events;
     struct place *place = user;
     ATL_FREE_AT_EXIT char *storage = peek_storage(place->connection);
     if (storage == NULL || !reuse_driver(place->worker, storage, place->connection)) {
@@ -151,9 +150,8 @@ static bool is_storage_agent(int fd)
     return peer.uid == 0 || (agent != NULL && peer.uid == agent->pw_uid);
 }
 
-static void on_connection(void *user, unsigned int events)
+static void on_connection(void *user, unsigned int)
 {
-    (void)events;
     struct worker *worker = user;
     ATL_CLOSE_AT_EXIT int fd = accept4(worker->fd, NULL, NULL, SOCK_CLOEXEC);
     if (fd < 0 || !is_storage_agent(fd))

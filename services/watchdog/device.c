@@ -198,9 +198,8 @@ static enum atl_code linux_stop(struct watchdog_device *device, struct atl_error
 
 /* --- simulated --- */
 
-static enum atl_code simulated_check(const char *path, struct atl_error *err)
+static enum atl_code simulated_check(const char *, struct atl_error *err)
 {
-    (void)path;
     (void)err; /* errors show when it is armed */
     return ATL_OK;
 }

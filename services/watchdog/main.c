@@ -127,9 +127,8 @@ static void accept_client(struct mux *mux)
 
 static volatile sig_atomic_t ended;
 
-static void on_signal(int number)
+static void on_signal(int)
 {
-    (void)number;
     ended = 1;
 }
 

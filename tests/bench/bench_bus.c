@@ -172,9 +172,8 @@ static void raw_round(void *socket, const uint8_t *bytes)
 
 /* --- the bus --- */
 
-static void echo(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    (void)user;
     atl_request_reply(request, input);
 }
 

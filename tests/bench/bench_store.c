@@ -33,11 +33,8 @@ static struct config_fixture f;
 /* --- writes
  * ------------------------------------------------------------------------------------------------- */
 
-static void ignore_revision(void *user, uint64_t epoch, uint64_t number)
+static void ignore_revision(void *, uint64_t, uint64_t)
 {
-    (void)user;
-    (void)epoch;
-    (void)number;
 }
 
 static void *open_backend(void)

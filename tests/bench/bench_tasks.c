@@ -71,9 +71,8 @@ static void measure(const char *state, uint32_t size)
     atl_task_reader_free(reader);
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *where)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status, (void)kind, (void)where;
     return remove(path);
 }
 

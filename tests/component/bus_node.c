@@ -32,17 +32,14 @@ struct pending_call {
     atl_ns since;
 };
 
-static void echo(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    (void)user;
     atl_request_reply(request, input);
 }
 
-static void hold(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void hold(struct atl_request *request, const ProtobufCMessage *, void *)
 {
     (void)request; /* answered by the bus when its time is over */
-    (void)input;
-    (void)user;
 }
 
 static void on_answer(const struct atl_reply *reply, void *user)
@@ -91,9 +88,8 @@ static void run_command(struct node *node, char *line)
         start_call(node, what, peer_name, line);
 }
 
-static void on_input(void *user, unsigned int events)
+static void on_input(void *user, unsigned int)
 {
-    (void)events;
     struct node *node = user;
     ssize_t got = read(STDIN_FILENO, node->input + node->length, sizeof node->input - 1 - node->length);
     if (got <= 0) {

@@ -87,9 +87,8 @@ static struct disk_file *file_of(sqlite3_file *base)
     return ((struct handle *)base)->file;
 }
 
-static int file_close(sqlite3_file *base)
+static int file_close(sqlite3_file *)
 {
-    (void)base;
     return SQLITE_OK;
 }
 
@@ -131,9 +130,8 @@ static int file_truncate(sqlite3_file *base, sqlite3_int64 size)
     return SQLITE_OK;
 }
 
-static int file_sync(sqlite3_file *base, int flags)
+static int file_sync(sqlite3_file *base, int)
 {
-    (void)flags;
     struct disk_file *file = file_of(base);
     if (!powered())
         return SQLITE_IOERR_FSYNC;
@@ -149,37 +147,29 @@ static int file_size(sqlite3_file *base, sqlite3_int64 *ret_size)
     return SQLITE_OK;
 }
 
-static int file_lock(sqlite3_file *base, int level)
+static int file_lock(sqlite3_file *, int)
 {
-    (void)base;
-    (void)level;
     return SQLITE_OK; /* there is one connection */
 }
 
-static int file_check_lock(sqlite3_file *base, int *ret_locked)
+static int file_check_lock(sqlite3_file *, int *ret_locked)
 {
-    (void)base;
     *ret_locked = 0;
     return SQLITE_OK;
 }
 
-static int file_control(sqlite3_file *base, int operation, void *argument)
+static int file_control(sqlite3_file *, int, void *)
 {
-    (void)base;
-    (void)operation;
-    (void)argument;
     return SQLITE_NOTFOUND;
 }
 
-static int file_sector(sqlite3_file *base)
+static int file_sector(sqlite3_file *)
 {
-    (void)base;
     return SECTOR;
 }
 
-static int file_traits(sqlite3_file *base)
+static int file_traits(sqlite3_file *)
 {
-    (void)base;
     return 0; /* no guarantee of atomic writes, safe appends or order */
 }
 
@@ -202,9 +192,8 @@ static const sqlite3_io_methods methods = {
 /* --- the file system
  * ---------------------------------------------------------------------------------------- */
 
-static int vfs_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *base, int flags, int *ret_flags)
+static int vfs_open(sqlite3_vfs *, const char *name, sqlite3_file *base, int flags, int *ret_flags)
 {
-    (void)vfs;
     struct handle *handle = (struct handle *)base;
     base->pMethods = NULL;
     if (name == NULL)
@@ -224,10 +213,8 @@ static int vfs_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *base, int 
     return SQLITE_OK;
 }
 
-static int vfs_delete(sqlite3_vfs *vfs, const char *name, int sync_folder)
+static int vfs_delete(sqlite3_vfs *, const char *name, int)
 {
-    (void)vfs;
-    (void)sync_folder;
     struct disk_file *file = find_file(name);
     if (!powered())
         return SQLITE_IOERR_DELETE;
@@ -237,48 +224,39 @@ static int vfs_delete(sqlite3_vfs *vfs, const char *name, int sync_folder)
     return SQLITE_OK;
 }
 
-static int vfs_access(sqlite3_vfs *vfs, const char *name, int flags, int *ret_there)
+static int vfs_access(sqlite3_vfs *, const char *name, int, int *ret_there)
 {
-    (void)vfs;
-    (void)flags;
     const struct disk_file *file = find_file(name);
     *ret_there = file != NULL && file->live_size > 0;
     return SQLITE_OK;
 }
 
-static int vfs_full_name(sqlite3_vfs *vfs, const char *name, int size, char *ret_name)
+static int vfs_full_name(sqlite3_vfs *, const char *name, int size, char *ret_name)
 {
-    (void)vfs;
     return atl_copy(ret_name, (size_t)size, name) ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
-static int vfs_randomness(sqlite3_vfs *vfs, int size, char *to)
+static int vfs_randomness(sqlite3_vfs *, int size, char *to)
 {
-    (void)vfs;
     memset(to, 0, (size_t)size);
     for (int i = 0; i < size; i++)
         to[i] = (char)(random_bit() | random_bit() << 1 | random_bit() << 2 | random_bit() << 3);
     return size;
 }
 
-static int vfs_sleep(sqlite3_vfs *vfs, int microseconds)
+static int vfs_sleep(sqlite3_vfs *, int microseconds)
 {
-    (void)vfs;
     return microseconds;
 }
 
-static int vfs_time(sqlite3_vfs *vfs, double *ret_time)
+static int vfs_time(sqlite3_vfs *, double *ret_time)
 {
-    (void)vfs;
     *ret_time = 2460000.5;
     return SQLITE_OK;
 }
 
-static int vfs_error(sqlite3_vfs *vfs, int size, char *text)
+static int vfs_error(sqlite3_vfs *, int, char *)
 {
-    (void)vfs;
-    (void)size;
-    (void)text;
     return 0;
 }
 

@@ -136,9 +136,8 @@ static void one_round(struct storm *storm)
     atl_arena_reset(&storm->fixture.arena);
 }
 
-static void acknowledged_writes_survive_kill_9(void **state)
+static void acknowledged_writes_survive_kill_9(void **)
 {
-    (void)state;
     const char *rounds_text = getenv("ATL_CRASH_ROUNDS");
     const char *seed_text = getenv("ATL_SEED");
     unsigned long rounds = rounds_text != NULL ? strtoul(rounds_text, NULL, 10) : ROUNDS_DEFAULT;

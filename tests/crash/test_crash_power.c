@@ -18,16 +18,13 @@ struct found { /* data loaded after the restart */
     bool request_found;
 };
 
-static void on_loaded_revision(void *user, uint64_t epoch, uint64_t number)
+static void on_loaded_revision(void *user, uint64_t, uint64_t number)
 {
-    (void)epoch;
     ((struct found *)user)->number = number;
 }
 
-static enum atl_code on_loaded_file(void *user, const struct config_backend_change *file,
-                                    struct atl_error *err)
+static enum atl_code on_loaded_file(void *user, const struct config_backend_change *file, struct atl_error *)
 {
-    (void)err;
     struct found *found = user;
     found->values[file->path[0] - 'a'] = strtoull(file->bytes, NULL, 10);
     return ATL_OK;
@@ -149,17 +146,15 @@ static unsigned long run_rounds(bool unsafe, uint64_t seed, unsigned long count)
     return bad;
 }
 
-static void nothing_acknowledged_is_lost(void **state)
+static void nothing_acknowledged_is_lost(void **)
 {
-    (void)state;
     uint64_t seed = random_seed();
     print_message("%lu losses of power, ATL_SEED=%" PRIu64 "\n", round_count(), seed);
     assert_int_equal(run_rounds(false, seed, round_count()), 0);
 }
 
-static void the_test_sees_losses_when_nothing_is_synced(void **state)
+static void the_test_sees_losses_when_nothing_is_synced(void **)
 {
-    (void)state;
     unsigned long bad = run_rounds(true, random_seed(), 100);
     print_message("synchronous=OFF: %lu of 100 losses of power lost or broke something\n", bad);
     assert_true(bad > 10);

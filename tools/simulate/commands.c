@@ -375,10 +375,8 @@ static enum atl_code do_guest(struct sim *sim, struct line *line, struct atl_err
 }
 
 /* election */
-static enum atl_code do_election(struct sim *sim, struct line *line, struct atl_error *err)
+static enum atl_code do_election(struct sim *sim, struct line *, struct atl_error *)
 {
-    (void)line;
-    (void)err;
     sim_leader_lose(sim);
     return ATL_OK;
 }

@@ -116,9 +116,8 @@ static bool is_guest(const struct sim *sim, const char *word)
     return sim_guest_find((struct sim *)(uintptr_t)sim, word) != NULL;
 }
 
-static bool is_sid(const struct sim *sim, const char *word)
+static bool is_sid(const struct sim *, const char *word)
 {
-    (void)sim;
     return (strncmp(word, "vm:", 3) == 0 || strncmp(word, "ct:", 3) == 0) && sim_is_count(word + 3);
 }
 

@@ -12,10 +12,9 @@ enum atl_code answer_call(struct atl_pbs_client *client, const struct atl_pbs_ca
                           struct json_object **ret_data,
                           struct atl_error *err) __asm__("__wrap_atl_pbs_client_call");
 
-enum atl_code answer_call(struct atl_pbs_client *client, const struct atl_pbs_call *call,
-                          struct json_object **ret_data, struct atl_error *err)
+enum atl_code answer_call(struct atl_pbs_client *, const struct atl_pbs_call *, struct json_object **ret_data,
+                          struct atl_error *)
 {
-    (void)client, (void)call, (void)err;
     if (ret_data != NULL)
         *ret_data = json_tokener_parse(answer);
     return ATL_OK;

@@ -82,9 +82,8 @@ static void read_reply(const uint8_t *data, size_t size)
         atl_assert(atl_pbs_http_fail(status, &body, &err) != ATL_OK);
 }
 
-static enum atl_code take_key_text(const char *text, void *user, struct atl_error *err)
+static enum atl_code take_key_text(const char *text, void *, struct atl_error *)
 {
-    (void)user, (void)err;
     atl_assert(text != NULL);
     return ATL_OK;
 }

@@ -47,11 +47,9 @@ static size_t measure_next_frames(void)
     return size < unread_size ? size : unread_size;
 }
 
-enum atl_code upgrade(struct atl_pbs_client *client, const char *kind, const char *protocol,
-                      const struct atl_pbs_snapshot *snapshot, struct atl_pbs_connection **ret_connection,
-                      struct atl_buf *early, struct atl_error *err)
+enum atl_code upgrade(struct atl_pbs_client *, const char *, const char *, const struct atl_pbs_snapshot *,
+                      struct atl_pbs_connection **ret_connection, struct atl_buf *early, struct atl_error *)
 {
-    (void)client, (void)kind, (void)protocol, (void)snapshot, (void)err;
     atl_buf_add(early, unread, measure_next_frames());
     unread += early->length;
     unread_size -= early->length;
@@ -73,9 +71,8 @@ ssize_t flush_bytes(struct atl_pbs_connection *connection)
     return (ssize_t)size;
 }
 
-ssize_t read_bytes(struct atl_pbs_connection *connection, void *bytes, size_t size)
+ssize_t read_bytes(struct atl_pbs_connection *, void *bytes, size_t size)
 {
-    (void)connection;
     size_t count = arrived_size < size ? arrived_size : size;
     memcpy(bytes, unread, count);
     unread += count;
@@ -85,9 +82,8 @@ ssize_t read_bytes(struct atl_pbs_connection *connection, void *bytes, size_t si
 }
 
 /* Only a session with an open call waits as long as SILENCE_MS. The end of the input is that silence. */
-bool wait_for_bytes(const struct atl_pbs_connection *connection, int wake_fd, atl_ns deadline)
+bool wait_for_bytes(const struct atl_pbs_connection *, int wake_fd, atl_ns deadline)
 {
-    (void)connection;
     if (deadline - atl_clock_monotonic() < SILENCE_MS / 2 * ATL_MS)
         return wake_fd >= 0 && poll(&(struct pollfd){wake_fd, POLLIN, 0}, 1, -1) > 0;
     arrived_size = measure_next_frames();

@@ -6,10 +6,8 @@ enum { ENTRIES_MAX = 64 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static enum atl_code check_entry(const struct atl_pxar_entry *entry, void *user, struct atl_error *err)
+static enum atl_code check_entry(const struct atl_pxar_entry *entry, void *, struct atl_error *)
 {
-    (void)user;
-    (void)err;
     atl_assert(atl_pxar_path_is_valid(entry->path) && entry->mode <= 07777);
     atl_assert(entry->kind != ATL_PXAR_HARDLINK || atl_pxar_path_is_valid(entry->link));
     return ATL_OK;

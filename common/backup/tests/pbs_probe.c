@@ -48,19 +48,19 @@ static void print_progress(const struct atl_pbs_progress *progress, bool increme
            progress->done_bytes, progress->zero_bytes, progress->reused_bytes, incremental);
 }
 
-static bool on_progress(ATL_UNUSED void *context, const struct atl_pbs_progress *progress)
+static bool on_progress(void *, const struct atl_pbs_progress *progress)
 {
     return !get_number("cancel") || progress->done_bytes < get_number("cancel");
 }
 
-static enum atl_code read_chunk(ATL_UNUSED void *context, uint64_t offset, void *data, size_t size,
-                                ATL_UNUSED bool *ret_zero, struct atl_error *err)
+static enum atl_code read_chunk(void *, uint64_t offset, void *data, size_t size, bool *,
+                                struct atl_error *err)
 {
     return pread(fd, data, size, (off_t)offset) == (ssize_t)size ? ATL_OK
                                                                  : atl_fail(err, ATL_E_IO, NULL, "read");
 }
 
-static enum atl_code write_chunk(ATL_UNUSED void *context, uint64_t offset, const void *data, size_t size,
+static enum atl_code write_chunk(void *, uint64_t offset, const void *data, size_t size,
                                  struct atl_error *err)
 {
     if (get_number("trace"))

@@ -7,18 +7,16 @@
 #include "backup/format/pxar.h"
 #include "pure/base/buf.h"
 
-static inline enum atl_code memory_write(void *user, const void *bytes, size_t size, struct atl_error *err)
+static inline enum atl_code memory_write(void *user, const void *bytes, size_t size, struct atl_error *)
 {
-    (void)err;
     atl_buf_add(user, bytes, size);
     return ATL_OK;
 }
 
 static inline enum atl_code memory_read(void *user, uint64_t offset, void *bytes, size_t size,
-                                        struct atl_error *err)
+                                        struct atl_error *)
 {
     const struct atl_buf *buf = user;
-    (void)err;
     atl_assert(offset <= buf->length && size <= buf->length - offset);
     memcpy(bytes, buf->data + offset, size);
     return ATL_OK;

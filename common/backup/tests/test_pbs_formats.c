@@ -33,9 +33,8 @@ static void check_digest(struct atl_pbs_digest digest, const char *expected)
     assert_string_equal(text, expected);
 }
 
-static void blobs_and_digests_match_the_known_answers(void **state)
+static void blobs_and_digests_match_the_known_answers(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf known = {0};
     ATL_BUF_AT_EXIT struct atl_buf made = {0};
     struct atl_pbs_codec *codec = atl_pbs_codec_new(&key);
@@ -74,9 +73,8 @@ static enum atl_code decode_chunk(const struct atl_pbs_key *with, const struct a
     return code;
 }
 
-static void a_chunk_is_refused_after_any_change(void **state)
+static void a_chunk_is_refused_after_any_change(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf blob = {0};
     struct atl_pbs_codec *codec = atl_pbs_codec_new(&key);
     for (int kind = 0; kind < 4; kind++) {
@@ -98,9 +96,8 @@ static void a_chunk_is_refused_after_any_change(void **state)
     atl_pbs_codec_free(codec);
 }
 
-static void bodies_of_any_size_get_the_sums_of_openssl(void **state)
+static void bodies_of_any_size_get_the_sums_of_openssl(void **)
 {
-    (void)state;
     if (!atl_pbs_has_lanes()) {
         print_message("this processor has no AVX-512\n");
         skip();
@@ -124,9 +121,8 @@ static void bodies_of_any_size_get_the_sums_of_openssl(void **state)
     }
 }
 
-static void each_lane_gives_the_digest_of_openssl(void **state)
+static void each_lane_gives_the_digest_of_openssl(void **)
 {
-    (void)state;
     if (!atl_pbs_has_lanes()) {
         print_message("this processor has no AVX-512\n");
         skip();
@@ -167,9 +163,8 @@ static void check_index(struct atl_pbs_index *index, const char *expected)
     assert_int_equal(atl_pbs_index_find(&again, again.size), index->count);
 }
 
-static void indexes_match_the_known_answers(void **state)
+static void indexes_match_the_known_answers(void **)
 {
-    (void)state;
     ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index fixed = {0};
     ATL_PBS_INDEX_AT_EXIT struct atl_pbs_index dynamic = {0};
     assert_int_equal(atl_pbs_index_init_fixed(&fixed, UINT64_MAX, ATL_PBS_CHUNK_BYTES, NULL), ATL_E_LIMIT);
@@ -184,9 +179,8 @@ static void indexes_match_the_known_answers(void **state)
     check_index(&dynamic, known_dynamic_index);
 }
 
-static void a_manifest_is_signed_and_names_a_wrong_key(void **state)
+static void a_manifest_is_signed_and_names_a_wrong_key(void **)
 {
-    (void)state;
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest made = {0};
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest read = {0};
     ATL_BUF_AT_EXIT struct atl_buf blob = {0};
@@ -218,9 +212,8 @@ static void a_manifest_is_signed_and_names_a_wrong_key(void **state)
     assert_int_equal(atl_pbs_manifest_verify(&read, &key, NULL), ATL_E_INVALID);
 }
 
-static void key_files_come_back_with_and_without_a_passphrase(void **state)
+static void key_files_come_back_with_and_without_a_passphrase(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_pbs_key read = {0};
     atl_pbs_key_to_text(&key, &text);
@@ -235,9 +228,8 @@ static void key_files_come_back_with_and_without_a_passphrase(void **state)
     assert_memory_equal(&read, &key, sizeof key);
 }
 
-static void names_and_times_are_strict(void **state)
+static void names_and_times_are_strict(void **)
 {
-    (void)state;
     for (time_t time = 0; time < 253402300799; time += 86400 * 97 + 3671) {
         char ours[ATL_PBS_TIME_TEXT_SIZE], theirs[32];
         struct tm parts;
@@ -278,9 +270,8 @@ static size_t cut_stream(const uint8_t *data, size_t size, size_t step, struct a
     return map->count - before;
 }
 
-static void cuts_depend_only_on_the_content(void **state)
+static void cuts_depend_only_on_the_content(void **)
 {
-    (void)state;
     enum { SIZE = 1 << 20 };
     ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(SIZE);
     uint64_t random = 1;

@@ -101,16 +101,14 @@ static void expect_next(struct atl_pxar_reader *reader, const struct atl_pxar_en
     assert_memory_equal(content, "hello", size);
 }
 
-static void siphash_gives_the_published_answer(void **state)
+static void siphash_gives_the_published_answer(void **)
 {
-    (void)state;
     const uint8_t message[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14};
     assert_true(atl_siphash(0x0706050403020100, 0x0f0e0d0c0b0a0908, message, 15) == 0xa129ca6149be45e5);
 }
 
-static void every_entry_comes_back_in_sequence_and_by_path(void **state)
+static void every_entry_comes_back_in_sequence_and_by_path(void **)
 {
-    (void)state;
     for (int is_split = 0; is_split < 2; is_split++) {
         STREAMS_AT_EXIT struct streams in = write_entries(entries, ATL_COUNT(entries), is_split != 0);
         ATL_PXAR_READER_AT_EXIT struct atl_pxar_reader *reader = memory_reader_new(&in.archive, &in.payload);
@@ -128,17 +126,15 @@ static void every_entry_comes_back_in_sequence_and_by_path(void **state)
     }
 }
 
-static enum atl_code count_entry(const struct atl_pxar_entry *entry, void *user, struct atl_error *err)
+static enum atl_code count_entry(const struct atl_pxar_entry *entry, void *user, struct atl_error *)
 {
     size_t *count = user;
-    (void)err;
     assert_int_equal(strtoul(entry->path, NULL, 10), ++*count);
     return ATL_OK;
 }
 
-static void folders_of_all_sizes_are_searched_and_listed(void **state)
+static void folders_of_all_sizes_are_searched_and_listed(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_pxar_entry list[70] = {entries[0]};
     for (size_t count = 1; count < ATL_COUNT(list); count++) {
@@ -156,9 +152,8 @@ static void folders_of_all_sizes_are_searched_and_listed(void **state)
     }
 }
 
-static void an_archive_that_is_cut_anywhere_is_damaged(void **state)
+static void an_archive_that_is_cut_anywhere_is_damaged(void **)
 {
-    (void)state;
     STREAMS_AT_EXIT struct streams in = write_entries(entries, ATL_COUNT(entries), false);
     while (in.archive.length > 0) {
         in.archive.length--;
@@ -171,9 +166,8 @@ static void an_archive_that_is_cut_anywhere_is_damaged(void **state)
     }
 }
 
-static void the_catalog_lists_folders_from_the_leaves_up(void **state)
+static void the_catalog_lists_folders_from_the_leaves_up(void **)
 {
-    (void)state;
     static const char expected[] = "\x91\xfd\x60\xf9\xc4\x67\x58\xd5"
                                    "\x09\1f\4file\5\0"
                                    "\5\1d\1a\x0a"
@@ -189,17 +183,13 @@ static void the_catalog_lists_folders_from_the_leaves_up(void **state)
     assert_memory_equal(out.data, expected, sizeof expected);
 }
 
-static int remove_one(const char *path, const struct stat *info, int type, struct FTW *position)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)info;
-    (void)type;
-    (void)position;
     return remove(path);
 }
 
-static void extraction_copies_outside_targets_and_follows_no_link(void **state)
+static void extraction_copies_outside_targets_and_follows_no_link(void **)
 {
-    (void)state;
     char folder[] = "/tmp/atoll-pxar-XXXXXX";
     char text[8];
     assert_non_null(mkdtemp(folder));

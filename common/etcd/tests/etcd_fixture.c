@@ -74,9 +74,8 @@ struct etcd_member *etcd_fixture_add(struct etcd_fixture *f)
     return member;
 }
 
-static void on_member_end(const struct atl_process_end *end, void *user)
+static void on_member_end(const struct atl_process_end *, void *user)
 {
-    (void)end;
     struct etcd_member *member = user;
     member->process = NULL;
     member->ended = true;

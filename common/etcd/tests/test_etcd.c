@@ -191,9 +191,8 @@ static bool on_key(const Etcd__KeyValue *kv, void *user)
     return true;
 }
 
-static void on_listed(enum atl_code code, const struct atl_error *error, int64_t revision, void *user)
+static void on_listed(enum atl_code code, const struct atl_error *, int64_t revision, void *user)
 {
-    (void)error;
     struct list_op *list_op = user;
     list_op->done = true;
     list_op->code = code;

@@ -5,9 +5,8 @@
 
 static struct atl_error err;
 
-static void only_certain_failures_count_as_not_done(void **state)
+static void only_certain_failures_count_as_not_done(void **)
 {
-    (void)state;
     static const struct {
         struct atl_etcd_ending ending;
         enum atl_etcd_outcome outcome;
@@ -31,9 +30,8 @@ static void only_certain_failures_count_as_not_done(void **state)
         assert_int_equal(atl_etcd_outcome(&cases[i].ending), cases[i].outcome);
 }
 
-static void the_end_of_a_prefix_is_the_next_key_without_it(void **state)
+static void the_end_of_a_prefix_is_the_next_key_without_it(void **)
 {
-    (void)state;
     uint8_t end[4];
     assert_int_equal(atl_etcd_prefix_end((const uint8_t *)"ab/", 3, end), 3);
     assert_memory_equal(end, "ab0", 3);
@@ -71,9 +69,8 @@ static void next(struct atl_etcd_events *events, size_t count, int64_t revision)
     assert_int_equal(events->seen, revision);
 }
 
-static void revisions_arrive_complete_and_once(void **state)
+static void revisions_arrive_complete_and_once(void **)
 {
-    (void)state;
     struct atl_etcd_events events;
     atl_etcd_events_init(&events, 4);
     assert_atl_ok(add_response(&events, (const int64_t[]){4, 5, 5, 6}, 4, true),

@@ -98,9 +98,8 @@ static void peer_flush(struct peer *peer)
 }
 
 static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *to, size_t capacity, uint32_t *flags,
-                        nghttp2_data_source *source, void *user)
+                        nghttp2_data_source *source, void *)
 {
-    (void)user;
     struct stream *stream = source->ptr;
     size_t size = stream->out.length - stream->out_sent;
     if (size == 0 && !stream->last)
@@ -210,9 +209,8 @@ static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *
 
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t length,
-                     const uint8_t *value, size_t value_length, uint8_t flags, void *user)
+                     const uint8_t *value, size_t value_length, uint8_t, void *user)
 {
-    (void)flags;
     struct peer *peer = user;
     struct stream *stream = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (stream != NULL && length == 5 && memcmp(name, ":path", 5) == 0)
@@ -223,11 +221,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *bytes, size_t size,
-                   void *user)
+static int on_data(nghttp2_session *session, uint8_t, int32_t id, const uint8_t *bytes, size_t size, void *)
 {
-    (void)flags;
-    (void)user;
     struct stream *stream = nghttp2_session_get_stream_user_data(session, id);
     atl_assert(stream != NULL);
     if (strcmp(stream->method, "/t/Stream") != 0) {
@@ -262,9 +257,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     return 0;
 }
 
-static void on_ready(void *user, unsigned int events)
+static void on_ready(void *user, unsigned int)
 {
-    (void)events;
     struct peer *peer = user;
     uint8_t bytes[65536];
     ssize_t got = recv(peer->fd, bytes, sizeof bytes, 0);
@@ -287,9 +281,8 @@ static void on_ready(void *user, unsigned int events)
         peer_free(peer);
 }
 
-static void on_accept(void *user, unsigned int events)
+static void on_accept(void *user, unsigned int)
 {
-    (void)events;
     struct test_server *server = user;
     int fd = accept4(server->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0)

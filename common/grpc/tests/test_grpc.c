@@ -486,10 +486,8 @@ static void too_many_calls_are_refused(void **state)
     assert_false(seen[2].end.sent);
 }
 
-static void free_channel(const uint8_t *bytes, size_t size, void *user)
+static void free_channel(const uint8_t *, size_t, void *user)
 {
-    (void)bytes;
-    (void)size;
     struct fixture *f = user;
     atl_grpc_free(&f->channel);
 }

@@ -5,9 +5,8 @@
 
 static struct atl_error err;
 
-static void frames_are_assembled_from_pieces_of_every_size(void **state)
+static void frames_are_assembled_from_pieces_of_every_size(void **)
 {
-    (void)state;
     struct atl_buf wire = {0};
     atl_grpc_frame(&wire, "first", 5);
     atl_grpc_frame(&wire, NULL, 0);
@@ -39,9 +38,8 @@ static void frames_are_assembled_from_pieces_of_every_size(void **state)
     atl_buf_done(&wire);
 }
 
-static void a_frame_that_is_too_long_or_compressed_is_refused(void **state)
+static void a_frame_that_is_too_long_or_compressed_is_refused(void **)
 {
-    (void)state;
     struct atl_grpc_reader reader;
     size_t taken = 0;
     atl_grpc_reader_init(&reader, 100);
@@ -56,9 +54,8 @@ static void a_frame_that_is_too_long_or_compressed_is_refused(void **state)
     atl_grpc_reader_done(&reader);
 }
 
-static void percent_signs_are_decoded(void **state)
+static void percent_signs_are_decoded(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         const char *expected;
@@ -75,9 +72,8 @@ static void percent_signs_are_decoded(void **state)
     assert_string_equal(small, "abc");
 }
 
-static void a_status_is_a_code_or_unknown(void **state)
+static void a_status_is_a_code_or_unknown(void **)
 {
-    (void)state;
     assert_int_equal(atl_grpc_status("0", 1), ATL_OK);
     assert_int_equal(atl_grpc_status("16", 2), ATL_E_UNAUTHENTICATED);
     static const char *const bad[] = {"", "17", "-1", "x", "1x", "0000", "999"};
@@ -90,9 +86,8 @@ static void a_status_is_a_code_or_unknown(void **state)
     assert_int_equal(atl_grpc_status_of_http(418), ATL_E_UNKNOWN);
 }
 
-static void a_timeout_has_eight_digits_at_most(void **state)
+static void a_timeout_has_eight_digits_at_most(void **)
 {
-    (void)state;
     static const struct {
         atl_ns timeout;
         const char *expected;
@@ -109,9 +104,8 @@ static void a_timeout_has_eight_digits_at_most(void **state)
     }
 }
 
-static void waiting_doubles_up_to_its_limit_and_depends_on_the_seed_alone(void **state)
+static void waiting_doubles_up_to_its_limit_and_depends_on_the_seed_alone(void **)
 {
-    (void)state;
     struct atl_grpc_backoff a = {.first = 100 * ATL_MS, .max = ATL_SECOND, .seed = 7};
     struct atl_grpc_backoff b = a;
     struct atl_grpc_backoff other = {.first = 100 * ATL_MS, .max = ATL_SECOND, .seed = 8};

@@ -286,9 +286,8 @@ static void h1_drop(struct atl_http_request *request)
     atl_http_conn_kill(request->conn);
 }
 
-static atl_ns h1_deadline(struct atl_http_conn *conn, atl_ns now)
+static atl_ns h1_deadline(struct atl_http_conn *conn, atl_ns)
 {
-    (void)now;
     const struct h1 *h1 = conn->session;
     const struct atl_http_server_options *options = &conn->http->options;
     const struct atl_http_request *request = h1->request;

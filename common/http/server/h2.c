@@ -106,10 +106,8 @@ static char *copy_text(struct atl_http_request *request, nghttp2_rcbuf *buffer)
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghttp2_rcbuf *name,
-                     nghttp2_rcbuf *value, uint8_t flags, void *user)
+                     nghttp2_rcbuf *value, uint8_t, void *)
 {
-    (void)flags;
-    (void)user;
     struct atl_http_request *request = request_of(session, frame->hd.stream_id);
     if (request == NULL || request->state != ATL_HTTP_READING_HEAD || request->replied)
         return 0; /* trailers are ignored */
@@ -125,11 +123,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghtt
 
 /* --- the body --- */
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data,
-                   size_t size, void *user)
+static int on_data(nghttp2_session *session, uint8_t, int32_t stream_id, const uint8_t *data, size_t size,
+                   void *)
 {
-    (void)flags;
-    (void)user;
     struct atl_http_request *request = request_of(session, stream_id);
     size_t taken = size;
     if (request != NULL && !request->replied) {
@@ -169,9 +165,8 @@ static void begin_request(struct atl_http_request *request, bool ends)
         end_body(request);
 }
 
-static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *)
 {
-    (void)user;
     struct atl_http_request *request = request_of(session, frame->hd.stream_id);
     if (request == NULL || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
         return 0;
@@ -210,8 +205,8 @@ static void h2_proceed(struct atl_http_conn *conn)
 
 /* Tells nghttp2 the size of the next frame of an answer. on_send_data() then copies its bytes. */
 /* NOLINTNEXTLINE(readability-non-const-parameter): nghttp2 defines the type */
-static ssize_t measure_body(nghttp2_session *session, int32_t stream_id, ATL_UNUSED uint8_t *to, size_t size,
-                            uint32_t *flags, ATL_UNUSED nghttp2_data_source *source, ATL_UNUSED void *user)
+static ssize_t measure_body(nghttp2_session *session, int32_t stream_id, uint8_t *, size_t size,
+                            uint32_t *flags, nghttp2_data_source *, void *)
 {
     const struct atl_http_request *request = request_of(session, stream_id);
     atl_assert(request != NULL);
@@ -224,7 +219,7 @@ static ssize_t measure_body(nghttp2_session *session, int32_t stream_id, ATL_UNU
 }
 
 static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *header, size_t size,
-                        ATL_UNUSED nghttp2_data_source *source, void *user)
+                        nghttp2_data_source *, void *user)
 {
     struct atl_http_conn *conn = user;
     struct atl_http_request *request = request_of(session, frame->hd.stream_id);
@@ -237,10 +232,8 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
     return conn->out.length >= ATL_HTTP_OUT_TARGET ? NGHTTP2_ERR_PAUSE : 0;
 }
 
-static ssize_t on_choose_frame_size(ATL_UNUSED nghttp2_session *session, ATL_UNUSED uint8_t type,
-                                    ATL_UNUSED int32_t stream_id, ATL_UNUSED int32_t session_window,
-                                    ATL_UNUSED int32_t stream_window, uint32_t frame_max,
-                                    ATL_UNUSED void *user)
+static ssize_t on_choose_frame_size(nghttp2_session *, uint8_t, int32_t, int32_t, int32_t, uint32_t frame_max,
+                                    void *)
 {
     return frame_max < ATL_HTTP_BULK_BYTES ? frame_max
                                            : ATL_HTTP_BULK_BYTES; /* nghttp2 applies the windows */

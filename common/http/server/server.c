@@ -194,9 +194,8 @@ void atl_http_server_take_connection(struct atl_http_server *http, int fd)
     start_sweeping(http);
 }
 
-static void on_accept(void *user, unsigned int events)
+static void on_accept(void *user, unsigned int)
 {
-    (void)events;
     struct atl_http_listener *listener = user;
     struct atl_http_server *http = listener->http;
     for (int i = 0; i < ACCEPTS_PER_ROUND; i++) {

@@ -6,11 +6,9 @@
 #include "tls/context.h"
 
 /* Chooses HTTP/2 if the client offers it, and HTTP/1.1 in all other cases. */
-static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_length,
-                           const unsigned char *offered, unsigned int length, void *user)
+static int choose_protocol(SSL *, const unsigned char **out, unsigned char *out_length,
+                           const unsigned char *offered, unsigned int length, void *)
 {
-    (void)ssl;
-    (void)user;
     static const char *const requested[] = {"h2", "http/1.1"};
     for (size_t i = 0; i < ATL_COUNT(requested); i++) {
         size_t size = strlen(requested[i]);

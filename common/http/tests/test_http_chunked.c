@@ -3,9 +3,8 @@
 
 #include "unchunk.h"
 
-static void a_body_is_read_however_it_is_cut(void **state)
+static void a_body_is_read_however_it_is_cut(void **)
 {
-    (void)state;
     static const char body[] = "3 ;a=\"b\"\r\nabc\r\n00A\r\n01234\r\n789\r\n0;z\r\nSum: 1\r\n\r\n";
     for (size_t step = 1; step < sizeof body; step++) {
         ATL_BUF_AT_EXIT struct atl_buf out = {0};
@@ -15,9 +14,8 @@ static void a_body_is_read_however_it_is_cut(void **state)
     }
 }
 
-static void ambiguous_framing_is_refused(void **state)
+static void ambiguous_framing_is_refused(void **)
 {
-    (void)state;
     static const char *const bodies[] = {"\r\n",
                                          "1\na",
                                          "1\ra",
@@ -39,9 +37,8 @@ static void ambiguous_framing_is_refused(void **state)
         assert_int_equal(unchunk(bodies[i], strlen(bodies[i]), 5, &out), 400);
 }
 
-static void extensions_are_bounded_over_the_whole_body(void **state)
+static void extensions_are_bounded_over_the_whole_body(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf body = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     for (int i = 0; i < 100; i++)

@@ -45,14 +45,14 @@ static void answer_client(int fd)
     BIO_free_all(stream);
 }
 
-static void *serve(ATL_UNUSED void *user)
+static void *serve(void *)
 {
     for (int fd = 0; (fd = accept(server.fd, NULL, NULL)) >= 0;)
         answer_client(fd);
     return NULL;
 }
 
-static int start_server(ATL_UNUSED void **state)
+static int start_server(void **)
 {
     (void)signal(SIGPIPE, SIG_IGN);
     assert_non_null(mkdtemp(server.folder));
@@ -76,7 +76,7 @@ static int start_server(ATL_UNUSED void **state)
     return atl_thread_start(&server.thread, serve, NULL);
 }
 
-static int stop_server(ATL_UNUSED void **state)
+static int stop_server(void **)
 {
     (void)shutdown(server.fd, SHUT_RDWR);
     (void)pthread_join(server.thread, NULL);
@@ -102,7 +102,7 @@ static enum atl_code get(struct atl_http_policy policy, const char *url)
     return atl_http_send(client, &(struct atl_http_call){.url = url}, NULL);
 }
 
-static void the_default_policy_needs_tls_and_an_authority(ATL_UNUSED void **state)
+static void the_default_policy_needs_tls_and_an_authority(void **)
 {
     assert_int_equal(get((struct atl_http_policy){0}, server.plain_url), ATL_E_INVALID);
     assert_int_equal(get((struct atl_http_policy){0}, server.tls_url), ATL_E_UNAUTHENTICATED);
@@ -113,7 +113,7 @@ static void the_default_policy_needs_tls_and_an_authority(ATL_UNUSED void **stat
                      ATL_E_INVALID);
 }
 
-static void a_fingerprint_overrules_all_other_trust(ATL_UNUSED void **state)
+static void a_fingerprint_overrules_all_other_trust(void **)
 {
     assert_int_equal(get((struct atl_http_policy){.fingerprint = server.fingerprint}, server.tls_url),
                      ATL_OK);
@@ -135,7 +135,7 @@ static enum atl_code refuse_address(const struct atl_ip *address, void *refused,
     return strcmp(text, refused) == 0 ? atl_fail(err, ATL_E_DENIED, NULL, "refused") : ATL_OK;
 }
 
-static void the_check_of_addresses_sees_the_proxy_or_the_server(ATL_UNUSED void **state)
+static void the_check_of_addresses_sees_the_proxy_or_the_server(void **)
 {
     char proxy[] = "127.0.0.1";
     char behind[] = "127.0.0.2";
@@ -153,7 +153,7 @@ static void the_check_of_addresses_sees_the_proxy_or_the_server(ATL_UNUSED void 
     assert_false(server_got("GET"));
 }
 
-static void the_proxy_can_be_the_second_way_for_https(ATL_UNUSED void **state)
+static void the_proxy_can_be_the_second_way_for_https(void **)
 {
     const struct atl_http_policy policy = {.trusts_anyone = true,
                                            .allows_plain_http = true,
@@ -171,7 +171,7 @@ static void the_proxy_can_be_the_second_way_for_https(ATL_UNUSED void **state)
     assert_false(server_got("127.0.0.2"));
 }
 
-static void an_answer_has_a_limit(ATL_UNUSED void **state)
+static void an_answer_has_a_limit(void **)
 {
     assert_int_equal(
         get((struct atl_http_policy){.allows_plain_http = true, .limits.answer_bytes = 5}, server.plain_url),
@@ -181,7 +181,7 @@ static void an_answer_has_a_limit(ATL_UNUSED void **state)
         ATL_E_LIMIT);
 }
 
-static void a_call_inherits_only_the_cookies(ATL_UNUSED void **state)
+static void a_call_inherits_only_the_cookies(void **)
 {
     const struct atl_http_policy policy = {
         .allows_plain_http = true, .limits = patient, .keeps_cookies = true};
@@ -203,7 +203,7 @@ static void a_call_inherits_only_the_cookies(ATL_UNUSED void **state)
     assert_false(server_got("Cookie"));
 }
 
-static void a_header_cannot_add_another_one(ATL_UNUSED void **state)
+static void a_header_cannot_add_another_one(void **)
 {
     const struct atl_http_policy policy = {.allows_plain_http = true, .limits = patient};
     ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *client = atl_http_client_new(&policy);

@@ -11,9 +11,8 @@ static struct atl_ip address(const char *text)
     return result;
 }
 
-static void only_trusted_proxies_name_the_client(void **state)
+static void only_trusted_proxies_name_the_client(void **)
 {
-    (void)state;
     static const char *const rows[][4] = {
         /* peer, first header line, second line, client */
         {"10.0.0.128", "", "192.0.2.1", "10.0.0.128"},
@@ -46,9 +45,8 @@ static uint64_t key(const char *text)
     return atl_http_address_key(&parsed, 1);
 }
 
-static void an_ipv6_network_is_one_client(void **state)
+static void an_ipv6_network_is_one_client(void **)
 {
-    (void)state;
     assert_true(key("2001:db8::1") == key("2001:db8::ffff:2"));
     assert_true(key("2001:db8::1") != key("2001:db8:0:1::1"));
     assert_true(key("192.0.2.1") != key("192.0.2.2"));
@@ -66,9 +64,8 @@ static size_t reserve_bodies(struct atl_http_usage *total, struct atl_http_usage
     return own.held[ATL_HTTP_POOL_BODIES];
 }
 
-static void a_flood_leaves_room_for_others(void **state)
+static void a_flood_leaves_room_for_others(void **)
 {
-    (void)state;
     struct atl_http_usage total = {{0}};
     struct atl_http_usage clients[100] = {{{0}}};
     const size_t size = 128 << 20; /* of the pool, as the manual gives it */

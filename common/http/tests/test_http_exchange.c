@@ -5,7 +5,7 @@
 
 #include "http/core/exchange.h"
 
-static void a_request_either_upgrades_or_closes(ATL_UNUSED void **state)
+static void a_request_either_upgrades_or_closes(void **)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     struct atl_http_outgoing request = {
@@ -24,7 +24,7 @@ static void a_request_either_upgrades_or_closes(ATL_UNUSED void **state)
                         "Connection: close\r\nContent-Type: f/g\r\nContent-Length: 4\r\n\r\nhell");
 }
 
-static void a_reply_is_complete_only_with_its_last_byte(ATL_UNUSED void **state)
+static void a_reply_is_complete_only_with_its_last_byte(void **)
 {
     static const char *const replies[] = {
         "HTTP/1.1 404 No\r\ncontent-LENGTH: 5\r\n\r\nhello",
@@ -45,7 +45,7 @@ static void a_reply_is_complete_only_with_its_last_byte(ATL_UNUSED void **state)
     }
 }
 
-static void the_bytes_after_an_upgrade_are_kept(ATL_UNUSED void **state)
+static void the_bytes_after_an_upgrade_are_kept(void **)
 {
     ATL_BUF_AT_EXIT struct atl_buf received = {0};
     ATL_BUF_AT_EXIT struct atl_buf body = {0};

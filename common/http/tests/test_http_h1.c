@@ -17,9 +17,8 @@ static int read_head(const char *text, struct atl_arena *arena, struct atl_http_
     return fault != NULL ? fault->status : 0;
 }
 
-static void a_request_is_read_into_its_parts(void **state)
+static void a_request_is_read_into_its_parts(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct atl_http_head head = {0};
     assert_int_equal(
@@ -38,9 +37,8 @@ static void a_request_is_read_into_its_parts(void **state)
     atl_arena_done(&arena);
 }
 
-static void every_refusal_has_its_status(void **state)
+static void every_refusal_has_its_status(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         int status;
@@ -99,9 +97,8 @@ static void every_refusal_has_its_status(void **state)
     }
 }
 
-static void a_nul_byte_is_refused(void **state)
+static void a_nul_byte_is_refused(void **)
 {
-    (void)state;
     static const char text[] = "GET / HTTP/1.1\r\nHost: x\0y\r\n\r\n";
     struct atl_arena arena = {0};
     struct atl_http_h1_scan scan = {0};
@@ -113,9 +110,8 @@ static void a_nul_byte_is_refused(void **state)
     atl_arena_done(&arena);
 }
 
-static void lines_and_bytes_of_a_head_are_bounded(void **state)
+static void lines_and_bytes_of_a_head_are_bounded(void **)
 {
-    (void)state;
     for (int lines = 63; lines <= 65; lines++) {
         struct atl_arena arena = {0};
         struct atl_buf text = {0};
@@ -143,9 +139,8 @@ static void lines_and_bytes_of_a_head_are_bounded(void **state)
     }
 }
 
-static void a_head_may_come_byte_by_byte(void **state)
+static void a_head_may_come_byte_by_byte(void **)
 {
-    (void)state;
     static const char text[] = "GET /x HTTP/1.1\r\nHost: y\r\n\r\nGET /next";
     struct atl_http_h1_scan scan = {0};
     size_t size = 0;
@@ -159,9 +154,8 @@ static void a_head_may_come_byte_by_byte(void **state)
     assert_int_equal(length, 28);
 }
 
-static void connection_headers_decide_about_the_next_request(void **state)
+static void connection_headers_decide_about_the_next_request(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         bool keep;
@@ -181,9 +175,8 @@ static void connection_headers_decide_about_the_next_request(void **state)
     }
 }
 
-static void a_reason_is_one_bounded_line(void **state)
+static void a_reason_is_one_bounded_line(void **)
 {
-    (void)state;
     struct atl_buf out = {0};
     atl_http_h1_reason(&out, "two\r\nlines: injected\n\n");
     assert_string_equal(out.data, "two  lines: injected");
@@ -199,9 +192,8 @@ static void a_reason_is_one_bounded_line(void **state)
     atl_buf_done(&out);
 }
 
-static void lists_and_media_types_are_read_without_case(void **state)
+static void lists_and_media_types_are_read_without_case(void **)
 {
-    (void)state;
     assert_true(atl_http_list_has("gzip", "gzip"));
     assert_true(atl_http_list_has("deflate, GZip;q=0.5, br", "gzip"));
     assert_false(atl_http_list_has("deflate, gzip;q=0, br", "gzip"));

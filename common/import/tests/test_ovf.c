@@ -49,9 +49,8 @@ static void assert_gives(const char *text, const char *part)
     assert_size_gives(text, NULL, part);
 }
 
-static void settings_and_disks_are_read(void **state)
+static void settings_and_disks_are_read(void **)
 {
-    (void)state;
     /* clang-format off */
     static const char text[] = ENVELOPE("a &amp; b.vmdk", "<Name> Büro_Ło\314\201dź (1.0) </Name>", UEFI
         "<Item ovf:configuration='x small'><ResourceType>3</ResourceType><VirtualQuantity>6</VirtualQuantity>"
@@ -73,9 +72,8 @@ static void settings_and_disks_are_read(void **state)
     assert_gives(text, "'net':{'net0':{'model':'vmxnet3','macaddr':'00:50:56:AA:BB:CC'}}");
 }
 
-static void the_controller_suits_the_guest(void **state)
+static void the_controller_suits_the_guest(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {ENVELOPE("a", SYSTEM("windows2019srvNext_64Guest"), DISK("a", "7") CONTROLLER("6", "7", "lsilogic")),
          "'ostype':'win11','boot':'order=sata1'"},
@@ -102,17 +100,15 @@ static void the_controller_suits_the_guest(void **state)
 #define DEVICE(type, model, more)                                                                            \
     ITEM(type, "<ElementName>d" type "</ElementName><ResourceSubType>" model "</ResourceSubType>" more)
 
-static void a_card_with_several_models_gets_the_best(void **state)
+static void a_card_with_several_models_gets_the_best(void **)
 {
-    (void)state;
     assert_gives(ENVELOPE("a", "", DEVICE("10", "VMXNET3 virtio", "")), "'model':'virtio'");
     assert_gives(ENVELOPE("a", "", DEVICE("10", "PCNet32 vmxnet2 E1000", "")), "'model':'e1000'");
     assert_gives(ENVELOPE("a", "", DEVICE("10", "E1000 VmxNet3", "")), "'model':'vmxnet3'");
 }
 
-static void each_disk_and_device_that_is_left_out_has_a_warning(void **state)
+static void each_disk_and_device_that_is_left_out_has_a_warning(void **)
 {
-    (void)state;
     /* clang-format off */
     static const char text[] = ENVELOPE("data.vmdk", "", DISK("b", "7") CONTROLLER("5", "7", "")
         DEVICE("24", "", "") DEVICE("1", "vmware.vmci", "") DEVICE("14", "", "") DEVICE("23", "vmware.usb.ehci", "")
@@ -126,9 +122,8 @@ static void each_disk_and_device_that_is_left_out_has_a_warning(void **state)
                        "'text':'the disk and its data are not imported'}]");
 }
 
-static void properties_sections_and_settings_without_use_are_named(void **state)
+static void properties_sections_and_settings_without_use_are_named(void **)
 {
-    (void)state;
     /* clang-format off */
     static const char text[] = ENVELOPE("a",
         "<ProductSection ovf:class='vami' ovf:instance='x'><Property ovf:key='ip0' ovf:value='secret'/></ProductSection>"
@@ -143,9 +138,8 @@ static void properties_sections_and_settings_without_use_are_named(void **state)
     assert_gives(text, "'key':'AutomaticAllocation of 'lan''");
 }
 
-static void version_0_9_and_the_boot_order_are_read(void **state)
+static void version_0_9_and_the_boot_order_are_read(void **)
 {
-    (void)state;
     /* clang-format off */
     static const char text[] =
         "<ovf:Envelope><References><File ovf:id='f' ovf:href='data'/><File ovf:id='g' ovf:href='system'/></References>"
@@ -163,9 +157,8 @@ static void version_0_9_and_the_boot_order_are_read(void **state)
     assert_gives(text, "'scsi1':{'volid':'system'}");
 }
 
-static void unsafe_and_broken_files_are_refused(void **state)
+static void unsafe_and_broken_files_are_refused(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {ENVELOPE("/etc/shadow", "", DISK("a", "7") CONTROLLER("6", "7", "")), "beside the OVF file"},
         {ENVELOPE("a/../../b", "", DISK("a", "7") CONTROLLER("6", "7", "")), "beside the OVF file"},

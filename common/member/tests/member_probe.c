@@ -4,9 +4,8 @@
 
 #include "member/member.h"
 
-static void print(const struct atl_membership *now, void *user)
+static void print(const struct atl_membership *now, void *)
 {
-    (void)user;
     (void)printf("{\"at\": %" PRId64 ", \"connected\": %d, \"quorate\": %d, \"ring\": %" PRIu64
                  ", \"votes\": [%u, %u, %u], \"config\": %" PRIu64 ", \"cluster\": \"%s\", \"members\": {",
                  now->changed_at, now->connected, now->quorate, now->ring, now->total_votes,

@@ -20,9 +20,8 @@ static struct atl_member_report report_of(bool quorate, atl_ns heard_at, uint32_
     return report;
 }
 
-static void a_silent_corosync_is_not_quorate(void **state)
+static void a_silent_corosync_is_not_quorate(void **)
 {
-    (void)state;
     struct atl_membership now;
     memset(&now, 0, sizeof now);
     struct atl_member_report report = report_of(true, 10 * ATL_SECOND, 3);
@@ -43,9 +42,8 @@ static void a_silent_corosync_is_not_quorate(void **state)
     assert_false(now.quorate);
 }
 
-static void a_change_of_members_keeps_the_time_of_the_quorum(void **state)
+static void a_change_of_members_keeps_the_time_of_the_quorum(void **)
 {
-    (void)state;
     struct atl_membership now;
     memset(&now, 0, sizeof now);
     struct atl_member_report report = report_of(true, ATL_SECOND, 3);
@@ -61,9 +59,8 @@ static void a_change_of_members_keeps_the_time_of_the_quorum(void **state)
     assert_false(atl_member_apply(&report, 4 * ATL_SECOND, &now));
 }
 
-static void alone_is_quorate(void **state)
+static void alone_is_quorate(void **)
 {
-    (void)state;
     struct atl_loop *loop = atl_loop_new();
     const struct atl_members_options options = {.loop = loop, .node = "pve1"};
     struct atl_members *members = atl_members_open(&options, NULL, NULL);
@@ -77,9 +74,8 @@ static void alone_is_quorate(void **state)
     atl_loop_free(loop);
 }
 
-static void no_corosync_is_not_connected(void **state)
+static void no_corosync_is_not_connected(void **)
 {
-    (void)state;
     struct atl_loop *loop = atl_loop_new();
     const struct atl_members_options options = {.loop = loop, .node = "pve1", .corosync = true};
     struct atl_members *members = atl_members_open(&options, NULL, NULL);

@@ -214,10 +214,8 @@ static void *allocate_from_arena(void *arena, size_t size)
     return atl_arena_alloc(arena, size);
 }
 
-static void ignore_free(void *arena, void *memory)
+static void ignore_free(void *, void *)
 {
-    (void)arena;
-    (void)memory;
 }
 
 ProtobufCAllocator atl_arena_allocator(struct atl_arena *arena)

@@ -26,9 +26,8 @@ static const char *stem_of(const struct atl_linked_file *file)
 
 /* --- a file that is an object --- */
 
-static bool read_name(struct atl_linked_file *file, const char *bytes, size_t size)
+static bool read_name(struct atl_linked_file *file, const char *, size_t size)
 {
-    (void)bytes;
     if (size > 0)
         (void)atl_linked_file_define(file, file->format->defines, atl_path_name(file->path));
     return true;

@@ -275,9 +275,8 @@ static bool is_repeated(atl_zone_fn *zone, int64_t time)
     return shift > 0 && zone(time - shift) != zone(time);
 }
 
-static int64_t utc_offset(int64_t time)
+static int64_t utc_offset(int64_t)
 {
-    (void)time;
     return 0;
 }
 

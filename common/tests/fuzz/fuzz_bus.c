@@ -5,9 +5,8 @@
 #include "bus/internal.h"
 #include "common/tests/bus_contract.h"
 
-static void echo(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    (void)user;
     atl_request_reply(request, input);
 }
 

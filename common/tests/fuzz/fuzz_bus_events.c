@@ -15,9 +15,8 @@ static struct heard {
     uint64_t last[KINDS]; /* of "vm" and "ct" */
 } heard;
 
-static void on_event(const struct atl_bus_event *event, void *user)
+static void on_event(const struct atl_bus_event *event, void *)
 {
-    (void)user;
     if (event->topic == NULL) {
         heard = (struct heard){.known = true, .base = event->sequence};
         return;

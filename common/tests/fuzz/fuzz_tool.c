@@ -12,9 +12,8 @@ enum { SOCKET_HOLDS_BYTES = 16384 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check_step(double share, const char *step, void *user)
+static void check_step(double, const char *step, void *user)
 {
-    (void)share;
     const char *line = user;
     atl_assert(step > line && step <= line + strlen(line));
 }

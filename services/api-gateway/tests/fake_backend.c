@@ -62,12 +62,10 @@ struct backend {
 /* --- authentication --- */
 
 /* NOLINTNEXTLINE(readability-function-size): the interface fixes the parameters */
-static enum atl_code admit(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+static enum atl_code admit(void *, const struct atl_rpc *rpc, const ProtobufCMessage *,
                            const uint8_t *assertion, size_t assertion_size, struct atl_arena *arena,
                            struct atl_principal *principal, struct atl_error *err)
 {
-    (void)self;
-    (void)input;
     if (rpc->perm != NULL && rpc->perm->world)
         return ATL_OK;
     if (assertion_size == 0)
@@ -138,9 +136,8 @@ static void authenticate(struct atl_request *request, const ProtobufCMessage *me
     atl_request_reply(request, &reply.base);
 }
 
-static void login(struct atl_request *request, const ProtobufCMessage *message, void *user)
+static void login(struct atl_request *request, const ProtobufCMessage *message, void *)
 {
-    (void)user;
     const Atoll__Access__V1__LoginRequest *input = (const Atoll__Access__V1__LoginRequest *)message;
     if (strcmp(input->password, "secret") != 0) {
         fail(request, ATL_E_UNAUTHENTICATED, "authentication failure");
@@ -157,10 +154,8 @@ static void login(struct atl_request *request, const ProtobufCMessage *message, 
     atl_request_reply(request, &reply.base);
 }
 
-static void version(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void version(struct atl_request *request, const ProtobufCMessage *, void *)
 {
-    (void)input;
-    (void)user;
     char number[] = "9.2.2";
     char release[] = "9.2";
     char id[] = "0123456789abcdef";
@@ -269,9 +264,8 @@ static void guest_start(struct atl_request *request, const ProtobufCMessage *mes
 }
 
 /* Later requests meet a copy that takes a second to follow. */
-static void delete_user(struct atl_request *request, const ProtobufCMessage *message, void *user)
+static void delete_user(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)message;
     struct backend *backend = user;
     Atoll__Task__V1__Nothing reply = ATOLL__TASK__V1__NOTHING__INIT;
     backend->number++;
@@ -306,9 +300,8 @@ static void upload_send_line(struct upload *upload, const char *line)
     upload->ended = ended;
 }
 
-static void upload_read(void *user, unsigned int events)
+static void upload_read(void *user, unsigned int)
 {
-    (void)events;
     struct backend *backend = user;
     struct upload *upload = &backend->upload;
     unsigned char bytes[65536];
@@ -348,9 +341,8 @@ static void upload_slow(void *user)
         upload_read(user, ATL_READ);
 }
 
-static void upload_accept(void *user, unsigned int events)
+static void upload_accept(void *user, unsigned int)
 {
-    (void)events;
     struct backend *backend = user;
     struct upload *upload = &backend->upload;
     upload->fd = accept4(upload->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);

@@ -4,9 +4,8 @@
 #include "core/credential.h"
 #include "core/pace.h"
 
-static void credentials_are_found_where_clients_put_them(void **state)
+static void credentials_are_found_where_clients_put_them(void **)
 {
-    (void)state;
     static const struct {
         const char *name;
         const char *value;
@@ -50,9 +49,8 @@ static size_t start_calls(struct gateway_pace *pace, atl_ns now)
     return started;
 }
 
-static void large_answers_are_fetched_a_few_at_a_time(void **state)
+static void large_answers_are_fetched_a_few_at_a_time(void **)
 {
-    (void)state;
     struct gateway_pace pace = {0};
     assert_int_equal(start_calls(&pace, 0), 8);
     gateway_pace_learn(&pace, 100);

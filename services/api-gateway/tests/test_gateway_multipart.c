@@ -64,9 +64,8 @@ static void expect(const char *type, const char *text, const char *expected)
     }
 }
 
-static void fields_and_the_file_are_parsed_however_the_bytes_are_split(void **state)
+static void fields_and_the_file_are_parsed_however_the_bytes_are_split(void **)
 {
-    (void)state;
     expect(form,
            "--XYZ\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\niso\r\n"
            "--XYZ\r\ncontent-disposition: form-data; name=\"filename\"; filename=\"a b.iso\"\r\n"
@@ -79,16 +78,14 @@ static void fields_and_the_file_are_parsed_however_the_bytes_are_split(void **st
            "checksum=\nend\n");
 }
 
-static void an_empty_file_is_a_file(void **state)
+static void an_empty_file_is_a_file(void **)
 {
-    (void)state;
     expect(form, "--XYZ\r\nContent-Disposition: form-data; name=\"f\"; filename=\"x\"\r\n\r\n\r\n--XYZ--",
            "file f x\nfile ends\nend\n");
 }
 
-static void quoted_names_and_boundaries_are_unquoted(void **state)
+static void quoted_names_and_boundaries_are_unquoted(void **)
 {
-    (void)state;
     expect("multipart/form-data; charset=x; boundary=\"a b\"",
            "--a b\r\nContent-Disposition: form-data; name=\"n\\\"q\\\\\"\r\n\r\nv\r\n--a b--",
            "n\"q\\=v\nend\n");
@@ -97,9 +94,8 @@ static void quoted_names_and_boundaries_are_unquoted(void **state)
            "a;name=b=v\nend\n");
 }
 
-static void malformed_bodies_are_refused(void **state)
+static void malformed_bodies_are_refused(void **)
 {
-    (void)state;
     static const char *const types[] = {
         "multipart/form-data",
         "multipart/form-data; boundary=",
@@ -128,9 +124,8 @@ static void malformed_bodies_are_refused(void **state)
            "file f a\n<1>\nfile ends\nfault 400\n");
 }
 
-static void sizes_are_bounded(void **state)
+static void sizes_are_bounded(void **)
 {
-    (void)state;
     struct atl_buf text = {0};
     struct atl_buf out = {0};
     atl_buf_text(&text, "--XYZ\r\nContent-Disposition: form-data; name=a\r\n\r\n");
@@ -156,9 +151,8 @@ static void sizes_are_bounded(void **state)
 }
 
 /* The gateway makes a system call for each piece. */
-static void a_buffer_is_passed_on_whole_whatever_it_holds(void **state)
+static void a_buffer_is_passed_on_whole_whatever_it_holds(void **)
 {
-    (void)state;
     static const char head[] = "--XYZ\r\nContent-Disposition: form-data; name=f; filename=f\r\n\r\n";
     static const char *const patterns[] = {"\r", "\r\n", "a\r", "\r\n--XY"};
     for (size_t i = 0; i < ATL_COUNT(patterns); i++) {

@@ -24,9 +24,8 @@ static const struct atl_rpc rpcs[] = {
 static const struct atl_service shop = {.name = "test.Shop", .rpcs = rpcs, .count = ATL_COUNT(rpcs)};
 static const struct atl_service *const contract[] = {&shop, NULL};
 
-static void paths_find_their_methods(void **state)
+static void paths_find_their_methods(void **)
 {
-    (void)state;
     static const struct {
         enum atl_verb verb;
         const char *path;
@@ -84,9 +83,8 @@ static void paths_find_their_methods(void **state)
     atl_arena_done(&arena);
 }
 
-static void prefixes_name_the_form(void **state)
+static void prefixes_name_the_form(void **)
 {
-    (void)state;
     const char *rest = NULL;
     assert_int_equal(gateway_form_cut("/api2/json/nodes", &rest), GATEWAY_FORM_JSON);
     assert_string_equal(rest, "/nodes");
@@ -98,9 +96,8 @@ static void prefixes_name_the_form(void **state)
     assert_int_equal(gateway_form_cut("/", &rest), GATEWAY_FORM_NONE);
 }
 
-static void every_code_has_its_status(void **state)
+static void every_code_has_its_status(void **)
 {
-    (void)state;
     static const struct {
         enum atl_code code;
         enum gateway_origin origin;
@@ -139,9 +136,8 @@ static void every_code_has_its_status(void **state)
     assert_string_equal(gateway_status_sentence(&error, false), "CT 100 already exists on node 'pve'");
 }
 
-static void some_methods_have_another_status(void **state)
+static void some_methods_have_another_status(void **)
 {
-    (void)state;
     static const char acl[] = "atoll.access.v1.Access.UpdateAcl";
     struct atl_error error = {0};
     (void)atl_fail(&error, ATL_E_ABSENT, "id", "No such job");
@@ -153,9 +149,8 @@ static void some_methods_have_another_status(void **state)
     assert_int_equal(gateway_status_exception(acl, &error, NULL), 0);
 }
 
-static void query_beats_body_and_the_path_beats_both(void **state)
+static void query_beats_body_and_the_path_beats_both(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct atl_errors errors = {0};
     const struct gateway_match match = {.rpc = &rpcs[3], .param_count = 1, .params = {{"vmid", "100"}}};

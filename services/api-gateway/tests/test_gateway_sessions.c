@@ -13,9 +13,8 @@ static const uint8_t *key_of(uint32_t number, uint8_t key[GATEWAY_DIGEST_SIZE])
     return key;
 }
 
-static void a_session_is_found_until_it_is_dropped(void **state)
+static void a_session_is_found_until_it_is_dropped(void **)
 {
-    (void)state;
     struct gateway_sessions *sessions = gateway_sessions_new();
     uint8_t key[GATEWAY_DIGEST_SIZE];
     assert_null(gateway_sessions_find(sessions, key_of(1, key)));
@@ -30,9 +29,8 @@ static void a_session_is_found_until_it_is_dropped(void **state)
     gateway_sessions_free(sessions);
 }
 
-static void the_least_recently_used_session_is_evicted(void **state)
+static void the_least_recently_used_session_is_evicted(void **)
 {
-    (void)state;
     struct gateway_sessions *sessions = gateway_sessions_new();
     uint8_t key[GATEWAY_DIGEST_SIZE];
     for (uint32_t i = 0; i < GATEWAY_SESSIONS_MAX; i++)
@@ -53,9 +51,8 @@ static void the_least_recently_used_session_is_evicted(void **state)
     gateway_sessions_free(sessions);
 }
 
-static void revisions_only_grow(void **state)
+static void revisions_only_grow(void **)
 {
-    (void)state;
     struct gateway_session session = {0};
     gateway_session_advance(&session, (struct atl_revision){1, 50});
     gateway_session_advance(&session, (struct atl_revision){1, 40});
@@ -67,9 +64,8 @@ static void revisions_only_grow(void **state)
     assert_int_equal(session.revision.epoch, 2);
 }
 
-static void many_failures_block_an_address_for_a_minute(void **state)
+static void many_failures_block_an_address_for_a_minute(void **)
 {
-    (void)state;
     struct atl_throttle throttle = {0};
     for (int i = 0; i < ATL_FAILURES_MAX; i++) {
         assert_false(atl_throttle_blocks(&throttle, 1, "ann@pve", i * ATL_SECOND));
@@ -82,9 +78,8 @@ static void many_failures_block_an_address_for_a_minute(void **state)
     assert_false(atl_throttle_blocks(&throttle, 1, "ann@pve", 62 * ATL_SECOND));
 }
 
-static void failures_block_other_users_only_at_the_limit_of_the_client(void **state)
+static void failures_block_other_users_only_at_the_limit_of_the_client(void **)
 {
-    (void)state;
     struct atl_throttle throttle = {0};
     for (int i = 0; i < ATL_CLIENT_FAILURES_MAX; i++) {
         assert_false(atl_throttle_blocks(&throttle, 1, "bob@pve", 0));
@@ -95,9 +90,8 @@ static void failures_block_other_users_only_at_the_limit_of_the_client(void **st
     assert_true(atl_throttle_blocks(&throttle, 1, "bob@pve", ATL_SECOND));
 }
 
-static void guesses_from_many_addresses_block_only_unknown_addresses(void **state)
+static void guesses_from_many_addresses_block_only_unknown_addresses(void **)
 {
-    (void)state;
     struct atl_throttle throttle = {0};
     atl_throttle_succeeded(&throttle, 1, "ann@ad");
     for (uint64_t client = 100; client < 100 + ATL_USER_FAILURES_MAX; client++) {
@@ -110,9 +104,8 @@ static void guesses_from_many_addresses_block_only_unknown_addresses(void **stat
     assert_false(atl_throttle_blocks(&throttle, 2, "ann@ad", ATL_MINUTE));
 }
 
-static void a_right_login_takes_only_its_own_count_back(void **state)
+static void a_right_login_takes_only_its_own_count_back(void **)
 {
-    (void)state;
     struct atl_throttle throttle = {0};
     for (int i = 0; i < ATL_CLIENT_FAILURES_MAX; i++) {
         atl_throttle_failed(&throttle, 1, "ann@pve", 0);

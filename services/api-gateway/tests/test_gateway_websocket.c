@@ -14,9 +14,8 @@ static enum atl_ws_event read_frames(const char *bytes, size_t size, struct atl_
     return atl_ws_read(&reader, bytes, size, data, &used);
 }
 
-static void the_examples_of_the_rfc_hold(void **state)
+static void the_examples_of_the_rfc_hold(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf data = {0};
     char accept[ATL_WS_ACCEPT_SIZE + 1];
     assert_true(atl_ws_accept("dGhlIHNhbXBsZSBub25jZQ==", accept));
@@ -26,9 +25,8 @@ static void the_examples_of_the_rfc_hold(void **state)
     assert_string_equal(data.data, "Hello");
 }
 
-static void frames_that_break_the_protocol_are_faults(void **state)
+static void frames_that_break_the_protocol_are_faults(void **)
 {
-    (void)state;
     /* unmasked, a reserved bit, an unknown opcode, a stray continuation, a fragmented ping, a long ping */
     static const char frames[][8] = {"\x82\x01", "\xc2\x80", "\x83\x80",
                                      "\x80\x80", "\x09\x80", "\x89\xfe\x01"};
@@ -38,9 +36,8 @@ static void frames_that_break_the_protocol_are_faults(void **state)
     }
 }
 
-static void every_length_is_written_and_read_back(void **state)
+static void every_length_is_written_and_read_back(void **)
 {
-    (void)state;
     static const size_t sizes[] = {0, 125, 126, 65535, 65536};
     static char payload[65536];
     for (size_t i = 0; i < ATL_COUNT(sizes); i++) {
@@ -53,9 +50,8 @@ static void every_length_is_written_and_read_back(void **state)
     }
 }
 
-static void a_tunnel_request_names_the_node_of_its_ticket(void **state)
+static void a_tunnel_request_names_the_node_of_its_ticket(void **)
 {
-    (void)state;
     static const char head[] = "CONNECT spice-00.4e312d61:61000 HTTP/1.0\r\nHost: x\r\n\r\n";
     char ticket[GATEWAY_TUNNEL_TICKET_MAX];
     char node[ATL_CONSOLE_NODE_MAX];

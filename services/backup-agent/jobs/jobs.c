@@ -176,9 +176,8 @@ void backup_jobs_stop_running(const struct backup_jobs *jobs)
     }
 }
 
-static enum atl_code open_module(struct backup_agent *agent, void **ret_self, struct atl_error *err)
+static enum atl_code open_module(struct backup_agent *agent, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct backup_jobs *jobs = atl_new0(struct backup_jobs);
     jobs->agent = agent;
     jobs->reader = atl_task_reader_new(agent->program->state_dir);

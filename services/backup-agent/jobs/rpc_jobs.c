@@ -13,9 +13,8 @@
 
 /* Checks the storages of a job. It runs as root@pam, so its author must be allowed to manage them. */
 static enum atl_code check_storages(const struct atl_objects *file, struct atl_change *change,
-                                    struct atl_txn *txn, struct atl_error *err)
+                                    struct atl_txn *, struct atl_error *err)
 {
-    (void)txn;
     const struct backup_agent *agent = change->user;
     const Atoll__Backup__V1__JobEntry *job = change->after;
     if (job == NULL)
@@ -40,10 +39,9 @@ static enum atl_code check_storages(const struct atl_objects *file, struct atl_c
 }
 
 /* Invents an id if the request has none. It stays the same when the edit is repeated. */
-static enum atl_code choose_id(const struct atl_objects *file, struct atl_change *change, struct atl_txn *txn,
-                               struct atl_error *err)
+static enum atl_code choose_id(const struct atl_objects *file, struct atl_change *change, struct atl_txn *,
+                               struct atl_error *)
 {
-    (void)txn, (void)err;
     if (!atl_message_given(change->table, change->input, "id"))
         change->id =
             atl_arena_format(file->arena, "%s-%016" PRIx64,
@@ -67,10 +65,8 @@ static void handle_change(struct atl_request *request, const ProtobufCMessage *i
 
 /* Takes a deleted guest out of all jobs, and removes the jobs that then select nothing. */
 static enum atl_code forget_guest(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
+                                  struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)errors;
     const struct backup_agent *agent = ((const struct backup_jobs *)user)->agent;
     const uint32_t vmid = ((const Atoll__Backup__V1__ForgetGuestRequest *)input)->vmid;
     struct atl_objects file;
@@ -106,9 +102,8 @@ static void handle_forget_guest(struct backup_jobs *jobs, struct atl_request *re
 }
 
 static enum atl_code run_job(struct atl_request *request, const ProtobufCMessage *input, struct atl_txn *txn,
-                             void *user, struct atl_errors *errors, struct atl_error *err)
+                             void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)errors;
     const struct backup_agent *agent = ((const struct backup_jobs *)user)->agent;
     const char *id = ((const Atoll__Backup__V1__JobRequest *)input)->id;
     struct atl_arena *arena = atl_request_arena(request);

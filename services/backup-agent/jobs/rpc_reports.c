@@ -77,9 +77,8 @@ static void *describe_job(struct atl_request *request, const struct atl_section 
 }
 
 void backup_rpc_list_jobs(struct backup_jobs *jobs, struct atl_request *request,
-                          const Atoll__Backup__V1__JobsRequest *in)
+                          const Atoll__Backup__V1__JobsRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const char *type = backup_jobs_type(request);
     bool lists_tests = strcmp(type, BACKUP_JOB_TEST) == 0;
@@ -155,9 +154,8 @@ static void mark_covered(const struct backup_jobs *jobs, const Atoll__Backup__V1
 }
 
 void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *request,
-                               const Atoll__Backup__V1__JobsRequest *in)
+                               const Atoll__Backup__V1__JobsRequest *)
 {
-    (void)in;
     struct atl_objects file = {0};
     if (!read_jobs(jobs, request, &file))
         return;
@@ -207,9 +205,8 @@ static Atoll__Backup__V1__JobRun *describe_run(const Atoll__Backup__V1__JobEntry
 }
 
 void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
-                          const Atoll__Backup__V1__JobsRequest *in)
+                          const Atoll__Backup__V1__JobsRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_objects file = {0};
     Atoll__Backup__V1__JobRunList reply = pb_backup_job_run_list();
@@ -226,10 +223,9 @@ void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
     atl_request_reply(request, &reply.base);
 }
 
-enum atl_code backup_rpc_analyze_schedule(struct backup_jobs *jobs, struct atl_request *request,
+enum atl_code backup_rpc_analyze_schedule(struct backup_jobs *, struct atl_request *request,
                                           const Atoll__Backup__V1__ScheduleRequest *in, struct atl_error *err)
 {
-    (void)jobs;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_calendar calendar;
     ATL_TRY(atl_calendar_parse(in->schedule, &calendar, err));

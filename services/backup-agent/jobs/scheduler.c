@@ -55,9 +55,8 @@ void backup_scheduler_store(const struct backup_agent *agent, const struct backu
     atl_txn_put(txn, path, packed.data, packed.len);
 }
 
-static void on_mail_started(const struct atl_reply *reply, void *user)
+static void on_mail_started(const struct atl_reply *reply, void *)
 {
-    (void)user;
     if (reply->code != ATL_OK)
         atl_log(ATL_WARNING, "task-failed", "cannot send the report of a job: %s", reply->error.text);
 }
@@ -272,10 +271,8 @@ void backup_scheduler_wake(struct backup_scheduler *scheduler)
     atl_scheduler_wake(scheduler->passes, WAKE_DELAY);
 }
 
-static void on_file_changed(const char *path, const struct atl_file *file, void *user)
+static void on_file_changed(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     backup_scheduler_wake(user);
 }
 

@@ -110,7 +110,7 @@ static enum atl_code read_view(void *user, uint64_t offset, void *bytes, size_t 
     return atl_pbs_view_read(user, offset, bytes, size, err);
 }
 
-static void report_skipped(const char *reason, ATL_UNUSED void *user)
+static void report_skipped(const char *reason, void *)
 {
     fprintf(stderr, "atoll-recover: warning: %s\n", reason);
 }

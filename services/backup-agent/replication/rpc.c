@@ -65,9 +65,8 @@ static Atoll__Replication__V1__Job *describe_job(const struct backup_replication
 /* --- the jobs --- */
 
 static enum atl_code handle_list(struct backup_replication *replication, struct atl_request *request,
-                                 const Atoll__Replication__V1__ListJobsRequest *in, struct atl_error *err)
+                                 const Atoll__Replication__V1__ListJobsRequest *, struct atl_error *err)
 {
-    (void)in;
     struct backup_agent *agent = replication->agent;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Replication__V1__ListJobsReply reply = pb_replication_list_jobs_reply();
@@ -95,10 +94,8 @@ static enum atl_code handle_get(struct backup_replication *replication, struct a
 }
 
 static enum atl_code create_job(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
+                                struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)errors;
     const Atoll__Replication__V1__CreateJobRequest *params = (const void *)input;
     uint32_t vmid = (uint32_t)strtoul(params->id, NULL, 10);
     struct backup_replication_view view;
@@ -117,10 +114,8 @@ static enum atl_code create_job(struct atl_request *request, const ProtobufCMess
 }
 
 static enum atl_code update_job(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
+                                struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)errors;
     const Atoll__Replication__V1__UpdateJobRequest *params = (const void *)input;
     struct backup_replication_view view;
     struct backup_replication_job *job = open_job(user, request, params->id, "VM.Replicate", &view, err);
@@ -132,10 +127,8 @@ static enum atl_code update_job(struct atl_request *request, const ProtobufCMess
 }
 
 static enum atl_code delete_job(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
+                                struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)errors;
     const Atoll__Replication__V1__DeleteJobRequest *params = (const void *)input;
     struct backup_replication_view view;
     struct backup_replication_job *job = open_job(user, request, params->id, "VM.Replicate", &view, err);

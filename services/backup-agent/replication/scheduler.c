@@ -449,9 +449,8 @@ static int64_t plan_runs(int64_t now, void *user)
     return next;
 }
 
-static enum atl_code module_open(struct backup_agent *agent, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct backup_agent *agent, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct backup_replication *replication = atl_new0(struct backup_replication);
     replication->agent = agent;
     replication->scheduler = atl_scheduler_new(agent->loop, REPLAN_S, plan_runs, replication);

@@ -91,9 +91,8 @@ static void start_process(struct backup_listener *listener, struct connection *s
 }
 
 /* At a limit, new connections wait in the kernel's queue until a process ends or until the next tick. */
-static void on_readable(void *user, unsigned int events)
+static void on_readable(void *user, unsigned int)
 {
-    (void)events;
     struct backup_listener *listener = user;
     struct connection *slot = NULL;
     size_t strangers = 0;
@@ -278,9 +277,8 @@ void backup_listener_refund_login(struct backup_listener *listener, int pid, con
         atl_throttle_refund(&listener->throttle, connection->client, user);
 }
 
-static void on_recorded(const struct atl_reply *reply, void *user)
+static void on_recorded(const struct atl_reply *reply, void *)
 {
-    (void)user;
     if (reply->code != ATL_OK)
         atl_log(ATL_WARNING, "audit-not-written", "%s", reply->error.text);
 }

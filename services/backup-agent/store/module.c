@@ -114,9 +114,8 @@ static void load_file(struct backup_stores *stores)
     atl_log(ATL_ERROR, "stores-unreadable", "%s", stores->file_error.text);
 }
 
-static enum atl_code store_open(struct backup_agent *agent, void **ret_self, struct atl_error *err)
+static enum atl_code store_open(struct backup_agent *agent, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct backup_stores *stores = atl_new0(struct backup_stores);
     stores->agent = agent;
     stores->program = atl_process_sibling_dup("atoll-backup-store");

@@ -7,8 +7,7 @@
 enum { ENDPOINTS_MAX = 64 };
 
 static enum atl_code list_endpoints(struct backup_stores *stores, struct atl_request *request,
-                                    ATL_UNUSED const Atoll__Datastore__V1__NodeRequest *in,
-                                    struct atl_error *err)
+                                    const Atoll__Datastore__V1__NodeRequest *, struct atl_error *err)
 {
     Atoll__Datastore__V1__EndpointsReply reply = pb_datastore_endpoints_reply();
     if (stores->file_error.code != ATL_OK)

@@ -191,9 +191,8 @@ static void describe_stores(struct backup_stores *stores, struct atl_request *re
 }
 
 void backup_handle_list_stores(struct backup_stores *stores, struct atl_request *request,
-                               const Atoll__Datastore__V1__NodeRequest *in)
+                               const Atoll__Datastore__V1__NodeRequest *)
 {
-    (void)in;
     describe_stores(stores, request, NULL);
 }
 

@@ -217,9 +217,8 @@ static enum atl_code handle_change_owner(struct backup_stores *stores, struct at
 }
 
 static void handle_get_server(struct backup_stores *stores, struct atl_request *request,
-                              const Atoll__Datastore__V1__NodeRequest *in)
+                              const Atoll__Datastore__V1__NodeRequest *)
 {
-    (void)in;
     atl_request_reply(request, &backup_listener_describe(stores, atl_request_arena(request))->base);
 }
 

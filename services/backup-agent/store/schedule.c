@@ -288,9 +288,8 @@ static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V
     return started + start_if_due(stores, &job, settings->prune_schedule, false);
 }
 
-int64_t backup_schedule_pass(int64_t now, void *user)
+int64_t backup_schedule_pass(int64_t, void *user)
 {
-    (void)now;
     struct backup_stores *stores = user;
     size_t started = 0;
     backup_listener_follow(stores);

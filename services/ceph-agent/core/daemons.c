@@ -172,23 +172,17 @@ int64_t ceph_incarnation(const struct ceph_state *state, const char *kind, const
     return daemon->has_gid ? daemon->gid : atl_json_number(state->reports[CEPH_STATUS], "election_epoch");
 }
 
-void *ceph_view_monitors(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_monitors(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    (void)input;
-    (void)err;
     return ceph_list_daemons(state, "mon");
 }
 
-void *ceph_view_managers(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_managers(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    (void)input;
-    (void)err;
     return ceph_list_daemons(state, "mgr");
 }
 
-void *ceph_view_servers(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_servers(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    (void)input;
-    (void)err;
     return ceph_list_daemons(state, "mds");
 }

@@ -196,14 +196,12 @@ static void check_space(struct examiner *examiner)
     }
 }
 
-void *ceph_view_health(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_health(const struct ceph_state *state, const void *, struct atl_error *)
 {
     static const struct advice silent = {
         "ATOLL_UNREACHABLE", "Without a quorum of the monitors, all disks on Ceph stand still.",
         "Start more than half of the monitors, and check the network between them and this node."};
     struct examiner examiner = {state, state->arena, pb_ceph_findings_new(state->arena), 0};
-    (void)input;
-    (void)err;
     if (ceph_conf_get(state->conf, "global", "mon_host", state->arena) == NULL)
         return examiner.findings;
     if (state->failure != NULL) {

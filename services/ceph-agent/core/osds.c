@@ -88,10 +88,8 @@ Atoll__Ceph__V1__OsdList *ceph_list_osds(const struct ceph_state *state)
     return list;
 }
 
-void *ceph_view_osds(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_osds(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    (void)input;
-    (void)err;
     return ceph_list_osds(state);
 }
 

@@ -49,12 +49,10 @@ static Atoll__Ceph__V1__Pool *describe(const struct ceph_state *state, json_obje
     return row;
 }
 
-void *ceph_view_pools(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_pools(const struct ceph_state *state, const void *, struct atl_error *)
 {
     Atoll__Ceph__V1__PoolList *list = pb_ceph_pool_list_new(state->arena);
     json_object *pools = ceph_state_get(state, CEPH_OSD_MAP, "pools");
-    (void)input;
-    (void)err;
     for (size_t i = 0, capacity = 0; i < atl_json_length(pools); i++)
         pb_ceph_pool_list_add_entry(list, state->arena, &capacity, describe(state, atl_json_at(pools, i)));
     return list;
@@ -181,12 +179,10 @@ const char *ceph_pool_shortage(const struct ceph_state *state, const char *name)
         count < atl_json_number(pool, "min_size") ? "cannot store anything" : "lacks redundancy");
 }
 
-void *ceph_view_rules(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_rules(const struct ceph_state *state, const void *, struct atl_error *)
 {
     Atoll__Ceph__V1__Rules *list = pb_ceph_rules_new(state->arena);
     json_object *rules = state->reports[CEPH_RULES];
-    (void)input;
-    (void)err;
     for (size_t i = 0, capacity = 0; i < atl_json_length(rules); i++)
         pb_ceph_rules_add_entry(list, state->arena, &capacity, describe_rule(state, atl_json_at(rules, i)));
     return list;
@@ -210,12 +206,10 @@ static Atoll__Ceph__V1__FileSystem *describe_file_system(const struct ceph_state
     return row;
 }
 
-void *ceph_view_file_systems(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_file_systems(const struct ceph_state *state, const void *, struct atl_error *)
 {
     Atoll__Ceph__V1__FileSystems *list = pb_ceph_file_systems_new(state->arena);
     json_object *all = ceph_state_get(state, CEPH_FS_MAP, "filesystems");
-    (void)input;
-    (void)err;
     for (size_t i = 0, capacity = 0; i < atl_json_length(all); i++)
         pb_ceph_file_systems_add_entry(
             list, state->arena, &capacity,

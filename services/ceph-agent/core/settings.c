@@ -15,11 +15,9 @@ static bool is_set(const struct ceph_state *state, const char *flag)
     return ceph_has_word(set, strcmp(flag, "pause") == 0 ? "pausewr" : flag);
 }
 
-void *ceph_view_flags(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_flags(const struct ceph_state *state, const void *, struct atl_error *)
 {
     Atoll__Ceph__V1__Flags *list = pb_ceph_flags_new(state->arena);
-    (void)input;
-    (void)err;
     for (size_t i = 0; i < flags->count; i++) {
         Atoll__Ceph__V1__Flag *row = pb_ceph_flag_new(state->arena);
         pb_ceph_flag_set_name(row, flags->fields[i].name);
@@ -30,10 +28,9 @@ void *ceph_view_flags(const struct ceph_state *state, const void *input, struct 
     return list;
 }
 
-void *ceph_view_flag(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_flag(const struct ceph_state *state, const void *input, struct atl_error *)
 {
     Atoll__Ceph__V1__FlagValue *answer = pb_ceph_flag_value_new(state->arena);
-    (void)err;
     pb_ceph_flag_value_set_value(answer, is_set(state, ((const Atoll__Ceph__V1__FlagRequest *)input)->flag));
     return answer;
 }
@@ -55,11 +52,9 @@ static const char *show_value(const struct ceph_state *state, const char *name, 
     return !state->shows_secrets && ceph_is_secret(name, value, state->arena) ? CEPH_MASK : value;
 }
 
-void *ceph_view_settings(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_settings(const struct ceph_state *state, const void *, struct atl_error *)
 {
     Atoll__Ceph__V1__Settings *list = pb_ceph_settings_new(state->arena);
-    (void)input;
-    (void)err;
     for (size_t i = 0, capacity = 0; i < atl_json_length(state->reports[CEPH_CONFIG]); i++) {
         json_object *item = atl_json_at(state->reports[CEPH_CONFIG], i);
         Atoll__Ceph__V1__Setting *row = pb_ceph_setting_new(state->arena);
@@ -93,11 +88,10 @@ static const char *find_stored(const struct ceph_state *state, const char *secti
     return NULL;
 }
 
-void *ceph_view_values(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_values(const struct ceph_state *state, const void *input, struct atl_error *)
 {
     json_object *answer = json_object_new_object();
     char *rest = atl_arena_strdup(state->arena, ((const Atoll__Ceph__V1__ValuesRequest *)input)->config_keys);
-    (void)err;
     for (char *name = NULL; (name = atl_text_item(&rest, ",;")) != NULL;) {
         const char *section = strsep(&name, ":");
         if (name == NULL)
@@ -116,11 +110,9 @@ void *ceph_view_values(const struct ceph_state *state, const void *input, struct
     return ceph_answer_json(state, answer);
 }
 
-void *ceph_view_file(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_file(const struct ceph_state *state, const void *, struct atl_error *)
 {
     Atoll__Ceph__V1__Text *answer = pb_ceph_text_new(state->arena);
-    (void)input;
-    (void)err;
     pb_ceph_text_set_text(answer,
                           state->shows_secrets ? state->conf : ceph_conf_mask(state->conf, state->arena));
     return answer;

@@ -38,10 +38,8 @@ static void drop_modules(json_object *manager)
         json_object_object_del(manager, "available_modules");
 }
 
-void *ceph_view_status(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_status(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    (void)input;
-    (void)err;
     json_object *status = merged(state->reports[CEPH_STATUS], NULL);
     json_object *managers = merged(atl_json_get(status, "mgrmap"), state->reports[CEPH_MGR_MAP]);
     drop_modules(managers);
@@ -91,12 +89,11 @@ static json_object *describe_node(const struct ceph_state *state, const Atoll__C
     return node;
 }
 
-void *ceph_view_metadata(const struct ceph_state *state, const void *input, struct atl_error *err)
+void *ceph_view_metadata(const struct ceph_state *state, const void *input, struct atl_error *)
 {
     const Atoll__Ceph__V1__MetadataRequest *request = input;
     json_object *answer = json_object_new_object();
     json_object *nodes = json_object_new_object();
-    (void)err;
     for (size_t i = 0; i < state->host_count; i++)
         if (state->hosts[i]->version != NULL)
             put(nodes, state->hosts[i]->node, describe_node(state, state->hosts[i]));

@@ -71,10 +71,9 @@ static enum atl_code ask_node(const struct ceph_client *ceph, enum atl_ceph_acti
     return ceph_send(ceph, job, ret_report, err);
 }
 
-static enum atl_code show_crush(struct atl_oneshot *call, const Atoll__Ceph__V1__NodeRequest *in,
+static enum atl_code show_crush(struct atl_oneshot *call, const Atoll__Ceph__V1__NodeRequest *,
                                 struct atl_error *err)
 {
-    (void)in;
     CEPH_CLIENT_AT_EXIT struct ceph_client ceph = {0};
     Atoll__Ceph__V1__Report *report = NULL;
     ATL_TRY(ceph_open(&ceph, call, err));
@@ -111,12 +110,11 @@ static enum atl_code show_log(struct atl_oneshot *call, const Atoll__Ceph__V1__L
 }
 
 /* Lists the one release that the node's package sources offer. */
-static enum atl_code show_releases(struct atl_oneshot *call, const Atoll__Ceph__V1__NodeRequest *in,
+static enum atl_code show_releases(struct atl_oneshot *call, const Atoll__Ceph__V1__NodeRequest *,
                                    struct atl_error *err)
 {
     enum { OLDEST = 16 };
     static const char *const names[] = {"pacific", "quincy", "reef", "squid", "tentacle"};
-    (void)in;
     CEPH_CLIENT_AT_EXIT struct ceph_client ceph = {0};
     Atoll__Ceph__V1__Report *report = NULL;
     ATL_TRY(ceph_load(&ceph, call, err));

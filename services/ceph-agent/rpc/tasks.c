@@ -12,13 +12,12 @@
  * Checks the disks of a new OSD. It asks storage-agent, which alone knows the disks that are in use by guests
  * and storages.
  */
-static enum atl_code check_new_osd(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
+static enum atl_code check_new_osd(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *,
                                    struct atl_error *err)
 {
     const Atoll__Ceph__V1__CreateOsdRequest *in = input;
     Atoll__Ceph__V1__Job *job = ceph_new_job(ceph, ATL_CEPH_CHECK_OSD);
     const void *report = NULL;
-    (void)work;
     job->layout = in->layout;
     pb_ceph_job_set_count(job, in->osds_per_device);
     return ceph_call_storage_agent(ceph, &atl_rpc_ceph_v1_CephNode_Act, &job->base, &report, err);
@@ -39,12 +38,11 @@ static enum atl_code check_new_storage(const struct ceph_client *ceph, const cha
     return ATL_OK;
 }
 
-static enum atl_code check_new_pool(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
+static enum atl_code check_new_pool(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *,
                                     struct atl_error *err)
 {
     const Atoll__Ceph__V1__CreatePoolRequest *in = input;
     const char *application = in->settings != NULL ? in->settings->application : NULL;
-    (void)work;
     if (in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL)
         return ATL_OK;
     if (application != NULL && strcmp(application, "rbd") != 0)
@@ -53,18 +51,16 @@ static enum atl_code check_new_pool(struct ceph_client *ceph, const void *input,
 }
 
 static enum atl_code check_new_file_system(struct ceph_client *ceph, const void *input,
-                                           Atoll__Ceph__V1__Work *work, struct atl_error *err)
+                                           Atoll__Ceph__V1__Work *, struct atl_error *err)
 {
     const Atoll__Ceph__V1__AddFileSystemRequest *in = input;
-    (void)work;
     return in->add_storage ? check_new_storage(ceph, in->name ?: "cephfs", err) : ATL_OK;
 }
 
-static enum atl_code check_purge(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
+static enum atl_code check_purge(struct ceph_client *ceph, const void *, Atoll__Ceph__V1__Work *,
                                  struct atl_error *err)
 {
     struct ceph_storages storages;
-    (void)input, (void)work;
     ATL_TRY(ceph_read_storages(ceph, &storages, err));
     for (size_t i = 0; i < storages.count; i++)
         if (ceph_is_own(&ceph->state, storages.items[i]))

@@ -271,12 +271,10 @@ static enum atl_code retire(struct ceph_op *op, const char *node, const Atoll__C
     return CEPH_RUN_COMMAND(op, err, "osd destroy-actual", {"id", .json = id}, CEPH_SURE);
 }
 
-static bool is_recovered(struct ceph_op *op, const struct ceph_goal *goal, struct atl_error *err)
+static bool is_recovered(struct ceph_op *op, const struct ceph_goal *, struct atl_error *)
 {
     const int64_t all = atl_json_number(ceph_state_get(op->state, CEPH_STATUS, "pgmap"), "num_pgs");
     const uint32_t busy = ceph_count_pgs(op->state, "peer,activating,recover,backfill");
-    (void)goal;
-    (void)err;
     atl_task_progress(op->task, all > 0 ? 1 - (double)busy / (double)all : 1,
                       "%" PRIu32 " placement groups left", busy);
     return busy == 0;

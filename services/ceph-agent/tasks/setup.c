@@ -136,11 +136,10 @@ static enum atl_code take_step(struct setup_op *setup, const Atoll__Ceph__V1__St
     return code != ATL_OK && err->reason == ATL_REASON_DISK_IS_OSD ? ATL_OK : code;
 }
 
-static bool is_ready(struct ceph_op *op, const struct ceph_goal *goal, struct atl_error *err)
+static bool is_ready(struct ceph_op *op, const struct ceph_goal *, struct atl_error *err)
 {
     json_object *pgs = ceph_state_get(op->state, CEPH_STATUS, "pgmap");
     const size_t pools = atl_json_length(ceph_state_get(op->state, CEPH_OSD_MAP, "pools"));
-    (void)goal;
     (void)atl_fail(err, ATL_E_STATE, NULL,
                    "Ceph is set up, but not all its data is available; see 'atoll ceph health'");
     return atl_json_number(pgs, "num_pools") >= (int64_t)pools &&

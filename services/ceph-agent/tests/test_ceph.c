@@ -9,13 +9,12 @@
 
 #define GIB ((uint64_t)1 << 30)
 
-static void a_change_keeps_what_people_wrote(void **pg_state)
+static void a_change_keeps_what_people_wrote(void **)
 {
     static const char conf[] =
         "# ours\n[global]\n  mon host = [v2:10.0.0.1:3300,v1:10.0.0.1:6789],10.0.0.11 ; two\n\n"
         "[ mon.a ]\npublic-addr=10.0.0.1\n[osd]\nname = \"a#b\"\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)pg_state;
     assert_string_equal(ceph_conf_get(conf, "osd", "name", &arena), "a#b");
     assert_string_equal(ceph_conf_get(conf, "mon.a", "public addr", &arena), "10.0.0.1");
     const char *without = ceph_conf_list(conf, "10.0.0.1", false, &arena);
@@ -53,7 +52,7 @@ static const char *open_steps(const Atoll__Ceph__V1__Plan *plan, const char *act
     return text;
 }
 
-static void the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_first(void **pg_state)
+static void the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_first(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Ceph__V1__Host *hosts[] = {make_host(&arena, 1, 1000 * GIB), make_host(&arena, 2, 100 * GIB),
@@ -65,7 +64,6 @@ static void the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_firs
     Atoll__Ceph__V1__PlanRequest request = pb_ceph_plan_request();
     const struct ceph_storages storages = {0};
     const struct atl_list silent = {0};
-    (void)pg_state;
     const Atoll__Ceph__V1__Plan *plan = ceph_plan_setup(&state, &request, &storages, &silent);
     assert_int_equal(plan->n_problems, 0);
     assert_string_equal(open_steps(plan, "monitor", &arena), "n4:10.0.0.4 n1:10.0.0.1 n2:10.0.0.2 ");
@@ -106,11 +104,10 @@ static const char *summaries(const struct ceph_state *state)
     return text;
 }
 
-static void space_is_judged_after_the_loss_of_a_node(void **pg_state)
+static void space_is_judged_after_the_loss_of_a_node(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     CEPH_STATE_AT_EXIT struct ceph_state state = {.arena = &arena, .conf = "mon_host = 10.0.0.1"};
-    (void)pg_state;
     describe_cluster(&state, 4, 60);
     assert_string_equal(summaries(&state), "");
     assert_int_equal(ceph_check_out(&state, 0, NULL), ATL_OK);
@@ -121,11 +118,10 @@ static void space_is_judged_after_the_loss_of_a_node(void **pg_state)
     assert_string_equal(summaries(&state), "osd.2 is 76 % full;");
 }
 
-static void a_question_includes_the_osds_that_are_down(void **pg_state)
+static void a_question_includes_the_osds_that_are_down(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct ceph_state state = {.arena = &arena};
-    (void)pg_state;
     state.reports[CEPH_OSD_MAP] =
         json_tokener_parse("{\"osds\":[{\"osd\":0,\"in\":1},{\"osd\":1,\"in\":1,\"up\":1},"
                            "{\"osd\":2,\"in\":1,\"up\":1},{\"osd\":3}]}");
@@ -134,7 +130,7 @@ static void a_question_includes_the_osds_that_are_down(void **pg_state)
     ceph_state_done(&state);
 }
 
-static void a_storage_with_an_own_monitor_lies_on_the_cluster(void **pg_state)
+static void a_storage_with_an_own_monitor_lies_on_the_cluster(void **)
 {
     static const struct {
         const char *monhost;
@@ -146,7 +142,6 @@ static void a_storage_with_an_own_monitor_lies_on_the_cluster(void **pg_state)
                  {"10.0.0.1:7000", false}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct ceph_state state = {.arena = &arena, .conf = "mon_host = 10.0.0.1 fd00::1"};
-    (void)pg_state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct ceph_storages config;
         const char *text = atl_arena_format(&arena, "rbd: a\n\tmonhost %s\n", cases[i].monhost);
@@ -157,7 +152,7 @@ static void a_storage_with_an_own_monitor_lies_on_the_cluster(void **pg_state)
 
 #define GROUP(pg_state, objects) "{\"state\":\"" pg_state "\",\"stat_sum\":{\"num_objects\":" objects "}}"
 
-static void a_pool_whose_osds_are_silent_does_not_count_as_empty(void **pg_state)
+static void a_pool_whose_osds_are_silent_does_not_count_as_empty(void **)
 {
     static const struct {
         const char *group;
@@ -169,7 +164,6 @@ static void a_pool_whose_osds_are_silent_does_not_count_as_empty(void **pg_state
                  {GROUP("stale+peered", "0"), false}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     CEPH_STATE_AT_EXIT struct ceph_state state = {.arena = &arena};
-    (void)pg_state;
     state.reports[CEPH_OSD_MAP] = json_tokener_parse("{\"osds\":[{\"osd\":0}]}");
     assert_false(ceph_is_pool_unusable(&state, ""));
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
@@ -179,14 +173,13 @@ static void a_pool_whose_osds_are_silent_does_not_count_as_empty(void **pg_state
     }
 }
 
-static void an_auditor_sees_no_secret_among_the_settings(void **pg_state)
+static void an_auditor_sees_no_secret_among_the_settings(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     CEPH_STATE_AT_EXIT struct ceph_state state = {
         .arena = &arena,
         .conf = "[client]\n\tkey = AQ==\n# rgw ldap secret=a\\\nb\nkeyring = /k\nurl = http://a:b@c/\n"};
     Atoll__Ceph__V1__ValuesRequest request = pb_ceph_values_request();
-    (void)pg_state;
     state.reports[CEPH_CONFIG] = json_tokener_parse(
         "[{\"section\":\"mgr\",\"name\":\"mgr/dashboard/RGW_API_ACCESS_KEY\",\"value\":\"hidden\"},"
         "{\"section\":\"global\",\"name\":\"rgw_keystone_admin_password\",\"value\":\"hidden\"},"
@@ -206,9 +199,8 @@ static void an_auditor_sees_no_secret_among_the_settings(void **pg_state)
     assert_string_equal(rows->entry[1]->value, "hidden");
 }
 
-static void the_modules_of_managers_are_skipped_whatever_their_texts_hold(void **pg_state)
+static void the_modules_of_managers_are_skipped_whatever_their_texts_hold(void **)
 {
-    (void)pg_state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct ceph_state state = {.arena = &arena};
     char dump[] = "{\"available_modules\":[{\"desc\":\"a \\\"]\\\" \\\\\",\"tags\":[\"[\"]}],"

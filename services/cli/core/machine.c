@@ -64,9 +64,8 @@ static const char *boot_order(const struct machine_op *op, const char *order)
     return kept;
 }
 
-static const char *setting_value(const struct machine_op *op, json_object *entry)
+static const char *setting_value(const struct machine_op *, json_object *entry)
 {
-    (void)op;
     return json_object_get_string(entry);
 }
 

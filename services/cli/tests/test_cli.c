@@ -389,9 +389,8 @@ static void escapes_in_names_do_not_reach_the_terminal(void **state)
     assert_string_equal(text, "name  a [31mb\n");
 }
 
-static int64_t one_hour(int64_t seconds)
+static int64_t one_hour(int64_t)
 {
-    (void)seconds;
     return 3600;
 }
 
@@ -513,9 +512,8 @@ static void commands_for_a_whole_node_require_its_name(void **state)
     assert_string_equal(f->args.command->rpc->name, "atoll.cluster.v1.Cluster.ListNodes");
 }
 
-static void exit_codes_tell_classes_of_failure_apart(void **state)
+static void exit_codes_tell_classes_of_failure_apart(void **)
 {
-    (void)state;
     assert_int_equal(cli_exit_code(ATL_OK), 0);
     assert_int_equal(cli_exit_code(ATL_E_INVALID), 2);
     assert_int_equal(cli_exit_code(ATL_E_UNAVAILABLE), 3);

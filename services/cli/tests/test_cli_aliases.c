@@ -11,16 +11,14 @@ static struct atl_arena arena;
 static struct cli_commands commands;
 static struct atl_error err;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     cli_commands_list(atl_contract, &arena, &commands);
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -76,9 +74,8 @@ static void check_lines(const char *const (*cases)[2], size_t count)
         assert_string_equal(parsed(cases[i][0]), cases[i][1]);
 }
 
-static void known_commands_are_translated(void **state)
+static void known_commands_are_translated(void **)
 {
-    (void)state;
     char *create ATL_FREE_AT_EXIT = TRANSLATED("/usr/bin/pvecm", "create", "demo", "--link0", "10.0.0.1");
     assert_string_equal(create, "cluster create demo --link0 10.0.0.1");
     char *add ATL_FREE_AT_EXIT = TRANSLATED("pvecm", "add", "10.0.0.1", "--fingerprint", "AA");
@@ -93,16 +90,14 @@ static void known_commands_are_translated(void **state)
     assert_string_equal(none, "cluster expected-votes set");
 }
 
-static void under_its_own_name_nothing_changes(void **state)
+static void under_its_own_name_nothing_changes(void **)
 {
-    (void)state;
     char *text ATL_FREE_AT_EXIT = TRANSLATED("atoll", "create", "demo");
     assert_string_equal(text, "create demo");
 }
 
-static void guest_storage_and_user_commands_are_translated(void **state)
+static void guest_storage_and_user_commands_are_translated(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"qm set 100 -memory 2048 --onboot=1", "qemu set vmid=100 memory=2048 onboot=1"},
         {"qm set 100 -description -cores -onboot -cores 2",
@@ -139,9 +134,8 @@ static void guest_storage_and_user_commands_are_translated(void **state)
     check_lines(cases, ATL_COUNT(cases));
 }
 
-static void only_links_accept_unambiguous_prefixes(void **state)
+static void only_links_accept_unambiguous_prefixes(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"qm set 100 --sshkey k --core 2 --socket=1 -mem 64 --desc d --cpu host",
          "qemu set vmid=100 sshkeys=k cores=2 sockets=1 memory=64 description=d cpu=host"},
@@ -159,9 +153,8 @@ static void only_links_accept_unambiguous_prefixes(void **state)
     check_lines(cases, ATL_COUNT(cases));
 }
 
-static void the_words_of_a_container_program_stay_as_they_are(void **state)
+static void the_words_of_a_container_program_stay_as_they_are(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"pct exec 101 -- a --help -h -- --host x", "lxc exec vmid=101 [a] [--help] [-h] [--] [--host] [x]"},
         {"pct exec 101 --keep-env 0 bash -- -c x", "lxc exec vmid=101 keep-env=0 [bash] [-c] [x]"},
@@ -174,9 +167,8 @@ static void the_words_of_a_container_program_stay_as_they_are(void **state)
     check_lines(cases, ATL_COUNT(cases));
 }
 
-static void the_options_of_a_link_select_the_format(void **state)
+static void the_options_of_a_link_select_the_format(void **)
 {
-    (void)state;
     static const char nodes[] = "[{\"node\":\"n1\",\"maxmem\":2048}]";
     static const char *const cases[][3] = {
         {"pvesh get /nodes --output-format=json", nodes, "[{\"maxmem\":2048,\"node\":\"n1\"}]\n"},
@@ -231,9 +223,8 @@ static void the_options_of_a_link_select_the_format(void **state)
     }
 }
 
-static void all_fixed_columns_belong_to_a_method(void **state)
+static void all_fixed_columns_belong_to_a_method(void **)
 {
-    (void)state;
     size_t count = 0;
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
         for (uint32_t i = 0; i < (*service)->count; i++)
@@ -241,9 +232,8 @@ static void all_fixed_columns_belong_to_a_method(void **state)
     assert_null(cli_all_columns[count].path);
 }
 
-static void ls_lists_fixed_children_and_objects(void **state)
+static void ls_lists_fixed_children_and_objects(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     assert_false(cli_children_need_rows(&commands, "/nodes/n1/lxc/101"));
     assert_atl_ok(cli_children_list(&commands, "/nodes/n1/lxc/101", NULL, &json, &err), &err);
@@ -256,9 +246,8 @@ static void ls_lists_fixed_children_and_objects(void **state)
     assert_int_equal(cli_children_list(&commands, "/version", NULL, &json, &err), ATL_E_ABSENT);
 }
 
-static void owners_and_modes_are_read_strictly(void **state)
+static void owners_and_modes_are_read_strictly(void **)
 {
-    (void)state;
     static const char accounts[] = "wwwx:x:1:1\nbad:x\nwww:x:33:34::/:\n";
     static const char *const bad_modes[] = {"", "8", "rwx", "-1", "10000", "0x"};
     uint32_t value = 0;
@@ -271,9 +260,8 @@ static void owners_and_modes_are_read_strictly(void **state)
         assert_int_equal(cli_mode_from_text(bad_modes[i], &value, NULL), ATL_E_INVALID);
 }
 
-static void the_columns_of_the_help_stay_apart(void **state)
+static void the_columns_of_the_help_stay_apart(void **)
 {
-    (void)state;
     for (size_t i = 0; cli_aliases_program(i) != NULL; i++) {
         ATL_BUF_AT_EXIT struct atl_buf help = {0};
         cli_aliases_help(cli_aliases_program(i), &help);
@@ -282,16 +270,14 @@ static void the_columns_of_the_help_stay_apart(void **state)
     }
 }
 
-static void a_link_accepts_a_password_as_an_argument(void **state)
+static void a_link_accepts_a_password_as_an_argument(void **)
 {
-    (void)state;
     assert_string_equal(parsed("pveum user add a@pve --password secret"),
                         "access user create userid=a@pve password=secret");
 }
 
-static void a_missing_command_is_refused_with_advice(void **state)
+static void a_missing_command_is_refused_with_advice(void **)
 {
-    (void)state;
     struct cli_aliases words;
     static const char *const known[][3] = {{"qm", "vncproxy", "atoll vm vnc open"},
                                            {"pvecm", "addnode", "pvecm add"}};
@@ -303,9 +289,8 @@ static void a_missing_command_is_refused_with_advice(void **state)
 }
 
 /* Scripts rely on these widths and titles. */
-static void answers_have_the_format_that_scripts_expect(void **state)
+static void answers_have_the_format_that_scripts_expect(void **)
 {
-    (void)state;
     static const struct {
         enum cli_form form;
         const char *json;
@@ -368,9 +353,8 @@ static void answers_have_the_format_that_scripts_expect(void **state)
     }
 }
 
-static void completion_of_links_offers_their_words(void **state)
+static void completion_of_links_offers_their_words(void **)
 {
-    (void)state;
     static const struct {
         const char *program;
         const char *words[3];
@@ -391,9 +375,8 @@ static void completion_of_links_offers_their_words(void **state)
     }
 }
 
-static void an_unknown_command_lists_the_valid_ones(void **state)
+static void an_unknown_command_lists_the_valid_ones(void **)
 {
-    (void)state;
     struct cli_aliases words;
     const char *const argv[] = {"pvecm", "destroy"};
     assert_int_equal(cli_aliases_translate(2, argv, &arena, &words, &err), ATL_E_INVALID);
@@ -406,9 +389,8 @@ static void an_unknown_command_lists_the_valid_ones(void **state)
 }
 
 /* Reads the commands from the manual page, which lists all of them. */
-static void every_alias_leads_to_an_existing_command(void **state)
+static void every_alias_leads_to_an_existing_command(void **)
 {
-    (void)state;
     const char *program = NULL;
     size_t count = 0;
     for (size_t i = 0; (program = cli_aliases_program(i)) != NULL; i++) {

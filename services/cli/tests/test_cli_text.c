@@ -5,9 +5,8 @@
 
 #define BYTES(text) text, sizeof(text) - 1
 
-static void a_password_keeps_its_blanks_and_loses_its_encoding(void **state)
+static void a_password_keeps_its_blanks_and_loses_its_encoding(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_warnings warnings = {.arena = &arena};
     assert_string_equal(cli_text_password(BYTES("\xef\xbb\xbf#x y\r\n\r\n"), &warnings), "#x y");
@@ -19,9 +18,8 @@ static void a_password_keeps_its_blanks_and_loses_its_encoding(void **state)
     assert_null(cli_text_password(BYTES(""), &warnings));
 }
 
-static void a_token_is_found_and_never_quoted(void **state)
+static void a_token_is_found_and_never_quoted(void **)
 {
-    (void)state;
     static const char *const good[] = {"a@pve!t=s3", "# mine\n\n a@pve!t = s3 # old\r\n",
                                        "export ATOLL_TOKEN='a@pve!t=s3'",
                                        "Authorization: PVEAPIToken=a@pve!t=s3"};
@@ -37,9 +35,8 @@ static void a_token_is_found_and_never_quoted(void **state)
     }
 }
 
-static void keys_are_encoded_for_virtual_machines_only(void **state)
+static void keys_are_encoded_for_virtual_machines_only(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_warnings warnings = {.arena = &arena};
     assert_string_equal(cli_text_keys(BYTES("ssh-rsa\tA+\r\n"), true, &warnings), "ssh-rsa%20A%2B%0A");
@@ -47,9 +44,8 @@ static void keys_are_encoded_for_virtual_machines_only(void **state)
     assert_null(cli_text_keys(BYTES("# none\n"), true, &warnings));
 }
 
-static void only_a_single_line_of_text_loses_its_line_end(void **state)
+static void only_a_single_line_of_text_loses_its_line_end(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_warnings warnings = {.arena = &arena};
     assert_string_equal(cli_text_value(BYTES("\xef\xbb\xbf one \r\n"), &warnings), " one ");

@@ -209,7 +209,7 @@ static void handle_test_restore(struct compute_agent *compute, struct atl_reques
     compute_backup_task_reply(compute, request, "backuptest", 0, "root@pam", &in->base);
 }
 
-static enum compute_finding find_test_restore(ATL_UNUSED void *self, const struct compute_survey *survey,
+static enum compute_finding find_test_restore(void *, const struct compute_survey *survey,
                                               struct compute_repair *ret_repair)
 {
     struct compute_agent *compute = survey->compute;
@@ -234,8 +234,7 @@ ATL_HANDLERS(backup_v1_JobAssist, struct compute_agent, .Follow_try = handle_fol
              .SendMail = handle_send_mail, .FinishFolder = handle_finish_folder,
              .TestRestore = handle_test_restore);
 
-static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
-                                 ATL_UNUSED struct atl_error *err)
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
     *ret_self = compute;
     compute_repairs_add_finder(compute, COMPUTE_FINDER_TEST_RESTORE, find_test_restore, NULL);

@@ -129,9 +129,8 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
         start_reader(-1, NULL, op);
 }
 
-static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     *ret_self = compute;
     return ATL_OK;
 }

@@ -221,10 +221,8 @@ static enum atl_code handle_message(struct transfer_op *op, const char *text, st
 }
 
 /* Only wakes the loop: handling a message may block. */
-static void on_control_ready(void *user, unsigned int events)
+static void on_control_ready(void *, unsigned int)
 {
-    (void)user;
-    (void)events;
 }
 
 static enum atl_code relay_messages(struct transfer_op *op, struct atl_error *err)

@@ -69,9 +69,8 @@ static void handle_download(struct compute_file_restore *module, struct atl_requ
 ATL_HANDLERS(backup_v1_FileRestore, struct compute_file_restore, .ListFiles = handle_list,
              .DownloadFile = handle_download);
 
-static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct compute_file_restore *module = atl_new0(struct compute_file_restore);
     module->compute = compute;
     ATL_SERVE(compute->bus, backup_v1_FileRestore, module);

@@ -74,7 +74,7 @@ static void on_idle_check(void *user)
 }
 
 /* The socket may still hold its last reply. */
-static void on_process_end(ATL_UNUSED const struct atl_process_end *end, void *user)
+static void on_process_end(const struct atl_process_end *, void *user)
 {
     ((struct compute_file_session *)user)->process = NULL;
 }
@@ -131,7 +131,7 @@ static bool take_reply(struct compute_file_session *session, const uint8_t *byte
     return goes_on;
 }
 
-static void on_readable(void *user, ATL_UNUSED unsigned int events)
+static void on_readable(void *user, unsigned int)
 {
     struct compute_file_session *session = user;
     struct atl_buf *input = &session->input;

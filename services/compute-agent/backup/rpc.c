@@ -68,9 +68,8 @@ static enum atl_code handle_stop(struct compute_agent *compute, struct atl_reque
 ATL_HANDLERS(backup_v1_GuestBackups, struct compute_agent, .Start_try = handle_start,
              .RunHook = handle_run_hook, .Stop_try = handle_stop);
 
-static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     *ret_self = compute;
     ATL_SERVE(compute->bus, backup_v1_GuestBackups, compute);
     return ATL_OK;

@@ -28,9 +28,8 @@ void compute_vm_backup_start(struct compute_agent *compute, struct atl_request *
 
 ATL_HANDLERS(backup_v1_BackupConfigs, struct compute_agent, .ExtractConfig = compute_vm_extract_config);
 
-static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code open_module(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     *ret_self = compute;
     ATL_SERVE(compute->bus, backup_v1_BackupConfigs, compute);
     return ATL_OK;

@@ -53,10 +53,9 @@ static void on_reader_ended(const struct atl_process_end *end, void *user)
     fail_request(op);
 }
 
-static void on_cancelled(struct atl_request *request, void *user)
+static void on_cancelled(struct atl_request *, void *user)
 {
     struct contents_op *op = user;
-    (void)request;
     reader_count--;
     atl_process_free(op->process);
     (void)atl_fail(&op->error, ATL_E_CANCELLED, NULL, "the request was cancelled");
@@ -193,11 +192,10 @@ void compute_vm_locate_base(struct compute_agent *compute, struct atl_request *r
     read_contents(&op, volid);
 }
 
-static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *place,
+static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *,
                          const Atoll__Backup__V1__ImageContents *contents, void *request)
 {
     Atoll__Backup__V1__ExtractConfigReply reply = pb_backup_extract_config_reply();
-    (void)place;
     struct atl_arena *arena = atl_request_arena(request);
     reply.value =
         compute_backup_mask_config(atl_guest_identity_write(contents->config, NULL, 0, arena), arena);

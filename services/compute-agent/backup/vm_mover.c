@@ -199,11 +199,10 @@ static void handle_line(struct compute_vm_mover *mover, const char *line)
         mover->is_untouched = true;
 }
 
-static void on_output(void *user, unsigned int events)
+static void on_output(void *user, unsigned int)
 {
     struct compute_vm_mover *mover = user;
     char bytes[LINE_MAX_BYTES];
-    (void)events;
     ssize_t count = read(mover->output_fd, bytes, sizeof bytes);
     if (count <= 0 && (count == 0 || errno != EINTR))
         atl_watch_free(ATL_STEAL(mover->watch));

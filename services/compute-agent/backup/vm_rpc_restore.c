@@ -322,8 +322,8 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
         op->qemu->compute, op->request, op->in->vmid, op->nics, on_twins_searched, op});
 }
 
-static void on_base(const Atoll__Backup__V1__BackupPlace *place,
-                    ATL_UNUSED const Atoll__Backup__V1__ImageContents *contents, void *user)
+static void on_base(const Atoll__Backup__V1__BackupPlace *place, const Atoll__Backup__V1__ImageContents *,
+                    void *user)
 {
     struct restore_op *op = user;
     op->has_base = place != NULL && place->repository != NULL;

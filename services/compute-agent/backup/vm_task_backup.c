@@ -330,11 +330,10 @@ static enum atl_code settle_backup(struct compute_op *op, struct atl_error *err)
     return ATL_OK;
 }
 
-static enum atl_code check_backup(struct compute_op *op, struct atl_error *err)
+static enum atl_code check_backup(struct compute_op *op, struct atl_error *)
 {
     struct compute_vm_task *worker = op->worker;
     const char *state = compute_vm_read_note(worker, "state");
-    (void)err;
     atl_task_log(worker->task, "the VM is %s; mode: %s", state[0] != '\0' ? state : "stopped",
                  worker->spec->backup->mode);
     return ATL_OK;

@@ -97,7 +97,7 @@ static Atoll__Bin__V1__Entry *describe_entry(const Atoll__Bin__V1__Record *recor
 }
 
 static enum atl_code list_entries(struct compute_agent *compute, struct atl_request *request,
-                                  ATL_UNUSED const Atoll__Bin__V1__ListRequest *in, struct atl_error *err)
+                                  const Atoll__Bin__V1__ListRequest *, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Bin__V1__EntryList reply = pb_bin_entry_list();
@@ -200,13 +200,12 @@ static void watch_entries(void *user)
     }
 }
 
-static void on_bin_change(ATL_UNUSED const char *path, ATL_UNUSED const struct atl_file *file, void *user)
+static void on_bin_change(const char *, const struct atl_file *, void *user)
 {
     ((struct bin_module *)user)->may_have_transit = true;
 }
 
-static enum atl_code open_bin(struct compute_agent *compute, void **ret_self,
-                              ATL_UNUSED struct atl_error *err)
+static enum atl_code open_bin(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
     struct bin_module *module = atl_new0(struct bin_module);
     module->compute = compute;

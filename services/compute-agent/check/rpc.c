@@ -123,9 +123,8 @@ static void task_changed(void *self, const struct atl_task_info *info)
 ATL_HANDLERS(start_v1_StartChecks, struct check_module, .Check_try = rpc_check);
 ATL_HANDLERS(node_v1_Arrivals, struct check_module, .CheckSettings_try = rpc_check_settings);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct check_module *module = atl_new0(struct check_module);
     module->compute = compute;
     ATL_SERVE(compute->bus, start_v1_StartChecks, module);

@@ -352,9 +352,8 @@ ATL_HANDLERS(access_v1_ConsoleTickets, struct compute_console_module, .Vncticket
 ATL_HANDLERS(console_v1_Consoles, struct compute_console_module, .Attach_try = compute_console_attach,
              .Tunnel = compute_console_tunnel, .Enter_try = compute_console_ct_enter);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct compute_console_module *module = atl_new0(struct compute_console_module);
     struct atl_bus *bus = compute->bus;
     module->compute = compute;

@@ -91,9 +91,8 @@ struct listener {
 };
 
 /* SPICE has a connection for each channel. The other kinds have one. */
-static void on_accept(void *user, unsigned int events)
+static void on_accept(void *user, unsigned int)
 {
-    (void)events;
     const struct listener *listener = user;
     struct compute_console_worker *worker = listener->worker;
     ATL_CLOSE_AT_EXIT int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);

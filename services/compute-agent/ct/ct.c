@@ -155,9 +155,8 @@ static void mark_stopped(struct compute_ct_guest *guest)
 }
 
 /* A container has stopped when its monitor exits. */
-static void on_monitor_exit(void *user, unsigned int events)
+static void on_monitor_exit(void *user, unsigned int)
 {
-    (void)events;
     struct compute_ct_guest *guest = user;
     struct compute_ct_module *module = guest->module;
     struct compute_ct_run run;
@@ -480,9 +479,8 @@ static const ProtobufCMessage *build_cleanup_spec(const struct compute_leftover 
     return &spec->base;
 }
 
-static void sweep_file(const char *path, const struct atl_file *file, void *user)
+static void sweep_file(const char *path, const struct atl_file *, void *user)
 {
-    (void)file;
     struct compute_ct_module *module = user;
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (vmid == 0)

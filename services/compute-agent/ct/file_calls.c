@@ -121,7 +121,7 @@ static void on_opened(struct atl_pool_job *pool_job)
         op->fn(fd, op->cause != 0 ? strerror(op->cause) : "it is not a regular file", op->user);
 }
 
-static void on_open_overdue(ATL_UNUSED struct atl_request *request, ATL_UNUSED bool cancelled, void *user)
+static void on_open_overdue(struct atl_request *, bool, void *user)
 {
     struct open_op *op = user;
     op->request = NULL;

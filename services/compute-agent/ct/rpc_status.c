@@ -153,9 +153,8 @@ static bool may_see(struct atl_subject *subject, uint32_t vmid, atl_privs audit)
 
 /* `code: true`: lists only the guests on which the user has VM.Audit. */
 enum atl_code compute_ct_rpc_list(struct compute_ct_module *module, struct atl_request *request,
-                                  const Atoll__Lxc__V1__ListRequest *in, struct atl_error *err)
+                                  const Atoll__Lxc__V1__ListRequest *, struct atl_error *err)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_principal *principal = atl_request_principal(request);
     struct atl_subject subject;

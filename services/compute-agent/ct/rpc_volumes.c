@@ -92,8 +92,7 @@ static enum atl_code rpc_template(struct compute_ct_module *module, struct atl_r
 }
 
 /* The worker has written the file, and the caller's next read must find that in the cache. */
-static void send_nothing(struct atl_request *request, ATL_UNUSED const ProtobufCMessage *input,
-                         ATL_UNUSED void *user)
+static void send_nothing(struct atl_request *request, const ProtobufCMessage *, void *)
 {
     const Atoll__Task__V1__Nothing reply = pb_task_nothing();
     atl_request_reply(request, &reply.base);

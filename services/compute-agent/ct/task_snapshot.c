@@ -64,12 +64,11 @@ static enum atl_code hold_container(struct compute_op *op, struct atl_error *err
 }
 
 /* A failure is only a warning. */
-static enum atl_code release_container(struct compute_op *op, struct atl_error *err)
+static enum atl_code release_container(struct compute_op *op, struct atl_error *)
 {
     struct compute_ct_op *ct = (struct compute_ct_op *)op;
     struct compute_ct_task *worker = op->worker;
     struct atl_error error = {0};
-    (void)err;
     if (!compute_ct_task_is_running(worker, worker->vmid))
         return ATL_OK;
     if (compute_ct_quiesce_images(worker, NULL, NULL, COMPUTE_CT_RELEASE, &error) != ATL_OK)

@@ -37,10 +37,8 @@ struct libvirt {
 };
 
 /* Each call reports its error. The default handler would also print it to stderr. */
-static void ignore_error(void *user, virErrorPtr error)
+static void ignore_error(void *, virErrorPtr)
 {
-    (void)user;
-    (void)error;
 }
 
 static void init_library(void)
@@ -95,20 +93,15 @@ static enum atl_code libvirt_fail(struct atl_error *err, const char *what)
 /* --- connection -------------------------------------------------------------------------------------------
  */
 
-static int on_lifecycle(virConnectPtr connection, virDomainPtr domain, int event, int detail, void *user)
+static int on_lifecycle(virConnectPtr, virDomainPtr, int, int, void *user)
 {
-    (void)connection;
-    (void)domain;
-    (void)event;
-    (void)detail;
     struct libvirt *libvirt = user;
     atomic_store(&libvirt->changed, true);
     return 0;
 }
 
-static void on_timer(int timer, void *user)
+static void on_timer(int timer, void *)
 {
-    (void)user;
     virEventUpdateTimeout(timer, -1);
 }
 
@@ -723,7 +716,7 @@ static enum atl_code libvirt_sample(void *self, struct atl_arena *arena, struct 
     return ATL_OK;
 }
 
-static void on_stop_signal(ATL_UNUSED int id, ATL_UNUSED int fd, ATL_UNUSED int events, void *user)
+static void on_stop_signal(int, int, int, void *user)
 {
     struct libvirt *libvirt = user;
     atomic_store(&libvirt->changed, true);

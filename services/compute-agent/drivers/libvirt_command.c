@@ -9,9 +9,8 @@ static const char *last_error(void)
     return error != NULL && error->message != NULL ? error->message : "unknown error";
 }
 
-static void ignore_error(void *user, virErrorPtr error)
+static void ignore_error(void *, virErrorPtr error)
 {
-    (void)user;
     (void)error; /* libvirt would print it */
 }
 

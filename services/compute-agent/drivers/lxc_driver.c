@@ -6,11 +6,9 @@
 
 #include "pure/base/array.h"
 
-static enum atl_code real_open(const char *run_dir, bool agent, uint32_t fakes,
-                               struct compute_ct_host *ret_host, struct atl_error *err)
+static enum atl_code real_open(const char *run_dir, bool, uint32_t, struct compute_ct_host *ret_host,
+                               struct atl_error *err)
 {
-    (void)agent;
-    (void)fakes;
     return compute_ct_host_probe(run_dir, ret_host, err);
 }
 

@@ -64,9 +64,8 @@ enum atl_code compute_guest_check_lock_stale(const struct compute_agent *compute
                     kind->label, vmid, tasks[0].upid);
 }
 
-static void on_released(const struct atl_reply *reply, void *user)
+static void on_released(const struct atl_reply *reply, void *)
 {
-    (void)user;
     if (reply->code != ATL_OK)
         atl_log(ATL_INFO, "volume-left", "cannot release a volume: %s", reply->error.text);
 }

@@ -341,9 +341,8 @@ static void add_state(const char *ha_type, uint32_t vmid, bool is_known, bool is
 }
 
 static void handle_guests(struct compute_agent *compute, struct atl_request *request,
-                          const Atoll__Ha__V1__GuestsRequest *in)
+                          const Atoll__Ha__V1__GuestsRequest *)
 {
-    (void)in;
     struct guests_op op = {.reply = pb_ha_guests_reply(), .arena = atl_request_arena(request)};
     for (size_t i = 0; i < compute->module_count; i++)
         if (compute->modules[i]->each_state != NULL)
@@ -353,9 +352,8 @@ static void handle_guests(struct compute_agent *compute, struct atl_request *req
 
 ATL_HANDLERS(ha_v1_Local, struct compute_agent, .Guests = handle_guests);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     ATL_SERVE(compute->bus, ha_v1_Local, compute);
     *ret_self = compute;
     return ATL_OK;

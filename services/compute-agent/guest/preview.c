@@ -8,8 +8,7 @@ struct stopped_guest {
     bool may_run;
 };
 
-static void note_stopped_guest(ATL_UNUSED const char *ha_type, uint32_t vmid, bool is_known, bool is_running,
-                               void *user)
+static void note_stopped_guest(const char *, uint32_t vmid, bool is_known, bool is_running, void *user)
 {
     struct stopped_guest *guest = user;
     if (vmid == guest->vmid)

@@ -117,7 +117,7 @@ static struct compute_survey survey_guest(const struct compute_repairs *repairs,
     return survey;
 }
 
-static void on_reservation_removed(const struct atl_txn_result *result, ATL_UNUSED void *user)
+static void on_reservation_removed(const struct atl_txn_result *result, void *)
 {
     if (result->code != ATL_OK && result->code != ATL_E_CONFLICT)
         atl_log(ATL_ERROR, "clean-up-failed", "cannot remove a reservation: %s", result->error.text);
@@ -308,8 +308,7 @@ static void on_batch(void *user)
     look_at_due(repairs);
 }
 
-static void on_storages_changed(ATL_UNUSED const char *path, ATL_UNUSED const struct atl_file *file,
-                                void *user)
+static void on_storages_changed(const char *, const struct atl_file *, void *user)
 {
     wake_all(user);
 }
@@ -368,7 +367,7 @@ const char *compute_survey_revision(const struct compute_survey *survey)
 /* --- the module --- */
 
 static void list_unfinished(struct compute_repairs *repairs, struct atl_request *request,
-                            ATL_UNUSED const Atoll__Guest__V1__ListUnfinishedRequest *in)
+                            const Atoll__Guest__V1__ListUnfinishedRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Guest__V1__ListUnfinishedReply reply = pb_guest_list_unfinished_reply();

@@ -37,9 +37,8 @@ static enum atl_code start_task(struct atl_request *request, const struct atl_ta
     return ATL_OK;
 }
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     *ret_self =
         atl_forwarder_new(&(const struct atl_forwarder_options){.worker = &atl_worker_node_agent,
                                                                 .loop = compute->loop,

@@ -179,9 +179,8 @@ static struct launch_op *begin_launch(const struct launch_op *begun,
 /* --- the processor --- */
 
 static void handle_cpu_level(struct compute_agent *compute, struct atl_request *request,
-                             const Atoll__Qemu__V1__CpuLevelRequest *in)
+                             const Atoll__Qemu__V1__CpuLevelRequest *)
 {
-    (void)in;
     Atoll__Qemu__V1__CpuLevel reply = pb_qemu_cpu_level();
     pb_qemu_cpu_level_set_model(&reply, compute_own_cpu_level(compute, atl_request_arena(request)));
     atl_request_reply(request, &reply.base);
@@ -275,10 +274,9 @@ static void handle_preview_container(struct compute_agent *compute, struct atl_r
     begin_preview(compute, request, in, false);
 }
 
-static void handle_presets(struct compute_agent *compute, struct atl_request *request,
-                           const Atoll__Qemu__V1__PresetsRequest *in)
+static void handle_presets(struct compute_agent *, struct atl_request *request,
+                           const Atoll__Qemu__V1__PresetsRequest *)
 {
-    (void)compute, (void)in;
     atl_request_reply(request, &compute_presets_read(compute_presets_text, atl_request_arena(request))->base);
 }
 
@@ -288,9 +286,8 @@ ATL_HANDLERS(qemu_v1_Launcher, struct compute_agent, .Launch = handle_launch_vm,
 ATL_HANDLERS(lxc_v1_Launcher, struct compute_agent, .Launch = handle_launch_container,
              .Preview = handle_preview_container);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     ATL_SERVE(compute->bus, qemu_v1_Launcher, compute);
     ATL_SERVE(compute->bus, lxc_v1_Launcher, compute);
     compute_serve_advice(compute);

@@ -82,9 +82,8 @@ static char *read_allowed_cpus(pid_t pid, struct atl_arena *arena)
 }
 
 static void rpc_cpusets(struct compute_agent *compute, struct atl_request *request,
-                        const Atoll__Local__V1__CpusetsRequest *in)
+                        const Atoll__Local__V1__CpusetsRequest *)
 {
-    (void)in;
     struct compute_ct_module *module = compute_module_state(compute, &compute_ct_module);
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Local__V1__CpusetsReply reply = pb_local_cpusets_reply();
@@ -223,9 +222,8 @@ ATL_HANDLERS(local_v1_Lxc, struct compute_agent, .Cpusets = rpc_cpusets, .Exec =
 
 ATL_HANDLERS(local_v1_Qemu, struct compute_agent, .Showcmd = rpc_showcmd, .Rescan = rpc_rescan_vm);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     ATL_SERVE(compute->bus, local_v1_Lxc, compute);
     ATL_SERVE(compute->bus, local_v1_Qemu, compute);
     *ret_self = compute;

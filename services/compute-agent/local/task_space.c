@@ -22,10 +22,9 @@
 /* e2fsck adds 1 and 2 to its exit status for errors that it has corrected. */
 enum { FSCK_CORRECTED_MAX = 3, FSCK_OUTPUT_BYTES = 1 << 20 };
 
-static enum atl_code show_space(struct compute_ct_task *worker, const Atoll__Local__V1__Work *work,
+static enum atl_code show_space(struct compute_ct_task *worker, const Atoll__Local__V1__Work *,
                                 struct atl_error *err)
 {
-    (void)work;
     COMPUTE_LOCAL_TREES_AT_EXIT struct compute_local_trees trees = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     if (!compute_ct_task_is_running(worker, worker->vmid))

@@ -19,9 +19,8 @@ static void module_attach(void)
     compute_ct_hooks.migrate_precondition = compute_ct_rpc_migrate_precondition;
 }
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
     struct compute_ct_module *lxc = compute_module_state(compute, &compute_ct_module);
     compute_vm_remote_serve(qemu);

@@ -40,10 +40,9 @@ static const Atoll__Qemu__V1__Processor *copy_processor(const Atoll__Qemu__V1__P
 
 /* --- the target --- */
 
-static void run_probe(struct compute_job *job, const struct compute_driver *driver, void *self)
+static void run_probe(struct compute_job *job, const struct compute_driver *, void *)
 {
     struct processor_job *own = (struct processor_job *)job;
-    (void)driver, (void)self;
     job->code = compute_processor_probe(own->guest, own->accel, &own->arena, &own->result, &job->error);
 }
 

@@ -587,7 +587,7 @@ static bool is_newest_move(const struct compute_survey *survey, const struct atl
 
 /* A failed recovery is repeated only while the guest is here and locked, because its notes may be outdated.
  */
-static enum compute_finding find_vm_migration(ATL_UNUSED void *self, const struct compute_survey *survey,
+static enum compute_finding find_vm_migration(void *, const struct compute_survey *survey,
                                               struct compute_repair *ret_repair)
 {
     for (const struct atl_task_info *task = survey->tasks; task < survey->tasks + survey->task_count;

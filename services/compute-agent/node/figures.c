@@ -82,10 +82,9 @@ void compute_node_add_figures(Atoll__Store__V1__NodeStatus *node, const char *me
     add_traffic(node, arena);
 }
 
-static enum atl_code get_netstat(struct compute_agent *compute, struct atl_request *request,
-                                 const Atoll__Metrics__V1__GetNetstatRequest *in, struct atl_error *err)
+static enum atl_code get_netstat(struct compute_agent *, struct atl_request *request,
+                                 const Atoll__Metrics__V1__GetNetstatRequest *, struct atl_error *err)
 {
-    (void)compute, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     ATL_BUF_AT_EXIT struct atl_buf file = {0};
     ATL_TRY(atl_fs_read("/proc/net/dev", INTERFACES_MAX_BYTES, NULL, &file, err));

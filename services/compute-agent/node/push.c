@@ -205,9 +205,8 @@ static void add_changed_guests(struct compute_push *push, struct atl_arena *aren
 
 static void push_now(void *user);
 
-static void end_wait(struct atl_request *request, bool cancelled, void *user)
+static void end_wait(struct atl_request *request, bool, void *user)
 {
-    (void)cancelled;
     struct waiter *waiter = user;
     struct waiter **link = &waiter->push->waiters;
     while (*link != waiter)

@@ -269,9 +269,8 @@ void compute_node_start_all(struct compute_agent *compute, struct atl_request *r
     start_task(selection);
 }
 
-static bool is_running(const struct selection *selection, const struct selected_guest *guest)
+static bool is_running(const struct selection *, const struct selected_guest *guest)
 {
-    (void)selection;
     return guest->running;
 }
 

@@ -146,9 +146,8 @@ static bool secure_boot(void)
 }
 
 static void get_status(struct node_module *module, struct atl_request *request,
-                       const Atoll__Node__V1__GetStatusRequest *in)
+                       const Atoll__Node__V1__GetStatusRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetStatusReply reply = pb_node_get_status_reply();
     fill_cpu(&reply, module, arena);
@@ -169,10 +168,9 @@ static void get_status(struct node_module *module, struct atl_request *request,
 
 /* --- other methods --- */
 
-static void get_version(struct node_module *module, struct atl_request *request,
-                        const Atoll__Node__V1__GetVersionRequest *in)
+static void get_version(struct node_module *, struct atl_request *request,
+                        const Atoll__Node__V1__GetVersionRequest *)
 {
-    (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetVersionReply reply = pb_node_get_version_reply();
     reply.release = atl_arena_strdup(arena, API_RELEASE);
@@ -181,10 +179,9 @@ static void get_version(struct node_module *module, struct atl_request *request,
     atl_request_reply(request, &reply.base);
 }
 
-static void get_time(struct node_module *module, struct atl_request *request,
-                     const Atoll__Node__V1__GetTimeRequest *in)
+static void get_time(struct node_module *, struct atl_request *request,
+                     const Atoll__Node__V1__GetTimeRequest *)
 {
-    (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetTimeReply reply = pb_node_get_time_reply();
     char link[256] = "";
@@ -204,10 +201,8 @@ static void get_time(struct node_module *module, struct atl_request *request,
     atl_request_reply(request, &reply.base);
 }
 
-static void get_dns(struct node_module *module, struct atl_request *request,
-                    const Atoll__Node__V1__GetDnsRequest *in)
+static void get_dns(struct node_module *, struct atl_request *request, const Atoll__Node__V1__GetDnsRequest *)
 {
-    (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetDnsReply reply = pb_node_get_dns_reply();
     struct atl_resolver resolver;
@@ -225,9 +220,8 @@ static void get_dns(struct node_module *module, struct atl_request *request,
 }
 
 static void get_subscription(struct node_module *module, struct atl_request *request,
-                             const Atoll__Node__V1__GetSubscriptionRequest *in)
+                             const Atoll__Node__V1__GetSubscriptionRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetSubscriptionReply reply = pb_node_get_subscription_reply();
     struct compute_node_cpu cpu;
@@ -300,9 +294,8 @@ ATL_HANDLERS(node_v1_Nodes, struct node_module, .GetStatus = get_status, .GetVer
              .GetTime = get_time, .GetDns = get_dns, .GetSubscription = get_subscription);
 
 /* The bus has checked the permission. The gateway makes the calls. */
-static void admit_batch(void *self, struct atl_request *request, const Atoll__Node__V1__ExecuteRequest *in)
+static void admit_batch(void *, struct atl_request *request, const Atoll__Node__V1__ExecuteRequest *)
 {
-    (void)self, (void)in;
     atl_request_reply(request, &pb_node_execute_reply_new(atl_request_arena(request))->base);
 }
 
@@ -312,9 +305,8 @@ ATL_HANDLERS(node_v1_NodeGuests, struct compute_agent, .StartAll = compute_node_
              .StopAll = compute_node_stop_all, .SuspendAll = compute_node_suspend_all,
              .MigrateAll = compute_node_migrate_all, .Drain = compute_node_drain);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct node_module *module = atl_new0(struct node_module);
     module->compute = compute;
     sample_cpu(module);

@@ -52,9 +52,8 @@ static struct visit *find_visit(struct scheduler *scheduler, uint32_t vmid)
     return &scheduler->visits[scheduler->count++];
 }
 
-static void on_started(const struct atl_reply *reply, void *user)
+static void on_started(const struct atl_reply *reply, void *)
 {
-    (void)user;
     if (reply->code != ATL_OK)
         atl_log(ATL_WARNING, "task-failed", "cannot start a scheduled snapshot task: %s", reply->error.text);
 }
@@ -125,9 +124,8 @@ static int64_t visit_guests(int64_t now, void *user)
     return 0;
 }
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct scheduler *scheduler = atl_new0(struct scheduler);
     scheduler->compute = compute;
     scheduler->passes = atl_scheduler_new(compute->loop, PERIOD_S, visit_guests, scheduler);

@@ -33,9 +33,8 @@ struct compute_task_waits {
     int fd; /* -1 until the first wait */
 };
 
-static void end_task_wait(struct atl_request *request, bool cancelled, void *user)
+static void end_task_wait(struct atl_request *request, bool, void *user)
 {
-    (void)cancelled;
     struct task_wait *wait = user;
     struct compute_task_waits *waits = wait->waits;
     struct task_wait **link = &waits->first;
@@ -86,9 +85,8 @@ static void note_spool_change(const struct compute_task_waits *waits, const stru
     }
 }
 
-static void on_spool_change(void *user, unsigned int events)
+static void on_spool_change(void *user, unsigned int)
 {
-    (void)events;
     const struct compute_task_waits *waits = user;
     alignas(struct inotify_event) char bytes[4096];
     const ssize_t size = read(waits->fd, bytes, sizeof bytes);

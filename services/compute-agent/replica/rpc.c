@@ -293,9 +293,8 @@ static enum compute_finding find_capture(void *self, const struct compute_survey
                : COMPUTE_FOUND_NOTHING;
 }
 
-static void sweep_guest(const char *path, const struct atl_file *file, void *user)
+static void sweep_guest(const char *path, const struct atl_file *, void *user)
 {
-    (void)file;
     struct replicas *replicas = user;
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (compute_replica_is_capturing(replicas->compute->options.run_dir, vmid))
@@ -355,7 +354,7 @@ ATL_HANDLERS(replication_v1_ReplicaRuns, struct replicas, .Start_try = handle_st
 
 ATL_HANDLERS(replication_v1_Recovery, struct replicas, .Recover = handle_recover);
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
     struct replicas *replicas = atl_new0(struct replicas);
     const struct atl_tasks_options options = {.loop = compute->loop,
@@ -371,7 +370,6 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     replicas->compute = compute;
     (void)mkdir(own, 0700); /* it normally exists */
     struct atl_error error = {0};
-    (void)err;
     *ret_self = replicas;
     if (atl_tasks_open_unlisted(&options, dir, &replicas->tasks, &error) != ATL_OK) {
         /* The agent must start on a full disk too. */

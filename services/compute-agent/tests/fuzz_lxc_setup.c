@@ -3,9 +3,8 @@
 
 #include "core/ct/setup.h"
 
-static bool has_no_file(const char *path)
+static bool has_no_file(const char *)
 {
-    (void)path;
     return false;
 }
 

@@ -29,9 +29,8 @@ static struct compute_balloon describe_vm(uint32_t shares, uint64_t least_mib, u
         .shares = shares, .least = least_mib * MIB, .most = 4000 * MIB, .now = now_mib * MIB};
 }
 
-static void vms_shrink_by_their_shares_and_grow_back(void **state)
+static void vms_shrink_by_their_shares_and_grow_back(void **)
 {
-    (void)state;
     struct compute_balloon vms[] = {describe_vm(3000, 1000, 4000), describe_vm(1000, 1000, 4000)};
     settle(vms, 2, 1900);
     assert_int_equal(vms[0].now, 4000 * MIB); /* its share is more than its memory */
@@ -44,9 +43,8 @@ static void vms_shrink_by_their_shares_and_grow_back(void **state)
     assert_in_range(vms[1].now, 3900 * MIB, 4000 * MIB);
 }
 
-static void a_vm_keeps_its_minimum_and_the_memory_that_it_uses(void **state)
+static void a_vm_keeps_its_minimum_and_the_memory_that_it_uses(void **)
 {
-    (void)state;
     struct compute_balloon vms[] = {describe_vm(1000, 100, 1000), describe_vm(1000, 800, 600)};
     settle(vms, 2, 8000);
     assert_int_equal(vms[0].now, 628 * MIB);
@@ -61,18 +59,16 @@ static uint64_t size_of_needy_vm(uint32_t shares, uint64_t available_mib)
     return vm.wanted / MIB;
 }
 
-static void a_vm_that_runs_out_grows_until_the_node_does(void **state)
+static void a_vm_that_runs_out_grows_until_the_node_does(void **)
 {
-    (void)state;
     assert_int_equal(size_of_needy_vm(1000, 1000), 2160);
     assert_int_equal(size_of_needy_vm(1000, 600), 2100);
     assert_int_equal(size_of_needy_vm(1000, 500), 2000);
     assert_int_equal(size_of_needy_vm(0, 1000), 2000);
 }
 
-static void a_vm_without_shares_gets_its_minimum_on_an_empty_node(void **state)
+static void a_vm_without_shares_gets_its_minimum_on_an_empty_node(void **)
 {
-    (void)state;
     struct compute_balloon vms[] = {describe_vm(0, 1000, 4000), describe_vm(1, 1000, 1000)};
     settle(vms, 2, 0);
     assert_int_equal(vms[0].now, 1000 * MIB);
@@ -85,9 +81,8 @@ static uint32_t pages_at(uint64_t used_percent, uint32_t pages)
                              pages);
 }
 
-static void ksm_starts_at_75_percent_and_stops_below_70(void **state)
+static void ksm_starts_at_75_percent_and_stops_below_70(void **)
 {
-    (void)state;
     assert_int_equal(pages_at(74, 0), 0);
     assert_int_equal(pages_at(75, 0), 300);
     assert_int_equal(pages_at(99, 1200), 1250);

@@ -6,18 +6,16 @@
 #include "pure/base/array.h"
 #include "pure/config/cluster_options.h"
 
-static void only_an_explicit_zero_turns_the_bin_off(void **state)
+static void only_an_explicit_zero_turns_the_bin_off(void **)
 {
-    (void)state;
     assert_int_equal(atl_cluster_bin_days(NULL), 3);
     assert_int_equal(atl_cluster_bin_days("keyboard: de\n"), 3);
     assert_int_equal(atl_cluster_bin_days("bin: 7\n"), 7);
     assert_int_equal(atl_cluster_bin_days("bin: 0\n"), 0);
 }
 
-static void a_volume_is_kept_only_if_that_harms_nothing(void **state)
+static void a_volume_is_kept_only_if_that_harms_nothing(void **)
 {
-    (void)state;
     Atoll__Bin__V1__VolumeFacts facts = {
         .can_rename = true, .storage_total_bytes = 100, .storage_used_bytes = 95, .used_bytes = 10};
     assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_IS_KEPT);
@@ -31,9 +29,8 @@ static void a_volume_is_kept_only_if_that_harms_nothing(void **state)
     assert_false(atl_bin_fate_destroys(atl_bin_judge_volume(&facts)));
 }
 
-static void a_deletion_waits_only_for_a_storage_that_can_return(void **state)
+static void a_deletion_waits_only_for_a_storage_that_can_return(void **)
 {
-    (void)state;
     Atoll__Bin__V1__VolumeFacts facts = pb_bin_volume_facts();
     assert_false(atl_bin_awaits_storage(&facts));
     pb_bin_volume_facts_set_error(&facts, "it does not answer");
@@ -42,9 +39,8 @@ static void a_deletion_waits_only_for_a_storage_that_can_return(void **state)
     assert_false(atl_bin_awaits_storage(&facts));
 }
 
-static void a_guest_is_kept_with_any_of_its_volumes(void **state)
+static void a_guest_is_kept_with_any_of_its_volumes(void **)
 {
-    (void)state;
     const Atoll__Bin__V1__VolumeFacts *const volumes[] = {&(Atoll__Bin__V1__VolumeFacts){.can_rename = false},
                                                           &(Atoll__Bin__V1__VolumeFacts){.can_rename = true}};
     struct atl_bin_deletion deletion = {.days = 1, .volumes = volumes};
@@ -81,9 +77,8 @@ static Atoll__Bin__V1__Record *add_entry(struct atl_bin *bin, uint32_t vmid, con
     return record;
 }
 
-static void the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones(void **state)
+static void the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     const struct atl_bin_place here = {"one", "n1"};
@@ -119,9 +114,8 @@ static struct atl_bin_space space_of(uint64_t avail_mib, uint64_t bin_mib)
         .capacity_bytes = mib(10000), .avail_bytes = mib(avail_mib), .bin_bytes = mib(bin_mib)};
 }
 
-static void entries_go_only_below_the_floor_and_only_if_that_helps(void **state)
+static void entries_go_only_below_the_floor_and_only_if_that_helps(void **)
 {
-    (void)state;
     const struct atl_bin_space large = {
         .capacity_bytes = mib(10 << 20), .avail_bytes = mib(16 << 10), .bin_bytes = mib(1 << 20)};
     assert_int_equal(atl_bin_shortage(large, 0), 0);
@@ -133,9 +127,8 @@ static void entries_go_only_below_the_floor_and_only_if_that_helps(void **state)
     assert_int_equal(atl_bin_shortage(space_of(1800, 1000), UINT64_MAX), mib(200));
 }
 
-static void only_lasting_writes_push_entries_out(void **state)
+static void only_lasting_writes_push_entries_out(void **)
 {
-    (void)state;
     struct atl_bin_trend trend = {0};
     assert_int_equal(atl_bin_watch(&trend, space_of(3000, 500), 100000), 0);
     assert_int_equal(atl_bin_watch(&trend, space_of(1900, 500), 101000), 0);
@@ -145,9 +138,8 @@ static void only_lasting_writes_push_entries_out(void **state)
     assert_int_equal(atl_bin_watch(&trend, space_of(1100, 2000), 104000), 0);
 }
 
-static void the_bin_does_not_pay_for_an_unfinished_backup(void **state)
+static void the_bin_does_not_pay_for_an_unfinished_backup(void **)
 {
-    (void)state;
     struct atl_bin_trend trend = {0};
     struct atl_bin_space filled = space_of(0, 500);
     filled.is_borrowed = true;
@@ -156,9 +148,8 @@ static void the_bin_does_not_pay_for_an_unfinished_backup(void **state)
     assert_int_equal(atl_bin_watch(&trend, space_of(0, 500), 102000), mib(500));
 }
 
-static void space_that_comes_late_is_not_freed_twice(void **state)
+static void space_that_comes_late_is_not_freed_twice(void **)
 {
-    (void)state;
     struct atl_bin_trend trend = {0};
     struct atl_bin_space space = space_of(400, 1000);
     space.frees_late = true;
@@ -169,9 +160,8 @@ static void space_that_comes_late_is_not_freed_twice(void **state)
     assert_int_equal(atl_bin_watch(&trend, space, 141000), mib(100));
 }
 
-static void a_full_storage_takes_only_its_own_volumes(void **state)
+static void a_full_storage_takes_only_its_own_volumes(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     const struct atl_bin_place here = {"one", "n1"};
@@ -200,9 +190,8 @@ static enum atl_bin_access access_of(const Atoll__Bin__V1__Record *record, const
     return atl_bin_access_of(record, &subject);
 }
 
-static void an_owner_needs_the_right_then_and_now(void **state)
+static void an_owner_needs_the_right_then_and_now(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     Atoll__Bin__V1__Record *record = add_entry(&bin, 100, "lab", 1, &arena);
@@ -213,9 +202,8 @@ static void an_owner_needs_the_right_then_and_now(void **state)
     assert_int_equal(access_of(record, "/pool/lab:ann@pve:PVEVMUser", &arena), ATL_BIN_HIDDEN);
 }
 
-static void a_rule_that_went_with_the_guest_counts_for_the_own_deletion(void **state)
+static void a_rule_that_went_with_the_guest_counts_for_the_own_deletion(void **)
 {
-    (void)state;
     static const struct {
         const char *deleter, *settings;
         enum atl_bin_access expected;
@@ -242,9 +230,8 @@ static void a_rule_that_went_with_the_guest_counts_for_the_own_deletion(void **s
     }
 }
 
-static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
+static void a_guest_does_not_name_a_volume_that_was_not_kept(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     struct atl_list lost = {0};
@@ -262,9 +249,8 @@ static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
     assert_null(compute_bin_entry_of("#atoll-bin 100-abcdef\nmemory: 16\n", &arena));
 }
 
-static void the_state_before_a_rollback_names_only_the_copies(void **state)
+static void the_state_before_a_rollback_names_only_the_copies(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct compute_bin_copy copies[] = {{"one:vm-100-disk-0", "one:vm-100-disk-5"},
                                               {"one:vm-100-disk-1", "one:vm-100-disk-6"},
@@ -280,9 +266,8 @@ static void the_state_before_a_rollback_names_only_the_copies(void **state)
         "unused1: one:vm-100-disk-7\n\n");
 }
 
-static void a_guest_keeps_its_three_newest_states(void **state)
+static void a_guest_keeps_its_three_newest_states(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     for (int i = 0; i < 6; i++) {

@@ -7,7 +7,7 @@
 
 #define GPU "gpu\n\tmap node=n1,path=0000:01:00,id=10de:2204,iommugroup=7\n\tfuture kept\n\n"
 
-static void a_change_keeps_the_other_entries_and_escapes_text(void **state)
+static void a_change_keeps_the_other_entries_and_escapes_text(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -15,7 +15,6 @@ static void a_change_keeps_the_other_entries_and_escapes_text(void **state)
     struct compute_catalog catalog = compute_catalog_read(COMPUTE_PCI, GPU, &arena);
     const struct atl_param params[] = {
         {"id", "nic"}, {"map", "node=n2,path=0000:02:00.0,id=8086:1521"}, {"description", "a\nb 5%"}};
-    (void)state;
     assert_atl_ok(compute_catalog_change(&catalog, ATL_POST, params, 3, &error), &error);
     compute_catalog_write(&catalog, &text);
     assert_string_equal(text.data, GPU
@@ -32,7 +31,7 @@ static void a_change_keeps_the_other_entries_and_escapes_text(void **state)
     assert_int_equal(count, 0);
 }
 
-static void invalid_changes_name_their_parameter(void **state)
+static void invalid_changes_name_their_parameter(void **)
 {
     static const struct atl_param cases[][3] = {
         {{"id", "a"}, {"map", "node=n1,path=/a"}, {"map", "node=n1,path=/b"}},
@@ -40,7 +39,6 @@ static void invalid_changes_name_their_parameter(void **state)
         {{"id", "a"}, {"map", "node=n1,path=/a"}, {"map", "node=n2"}},
         {{"id", "a"}, {"map", "node=n1,path=/a"}, {"delete", "map"}},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct atl_error error = {0};
@@ -50,7 +48,7 @@ static void invalid_changes_name_their_parameter(void **state)
     }
 }
 
-static void the_flags_of_a_vm_override_those_of_its_model(void **state)
+static void the_flags_of_a_vm_override_those_of_its_model(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct compute_catalog models = compute_catalog_read(
@@ -58,7 +56,6 @@ static void the_flags_of_a_vm_override_those_of_its_model(void **state)
         &arena);
     Atoll__Qemu__V1__Cpu own = pb_qemu_cpu();
     const Atoll__Qemu__V1__Cpu *cpu = &own;
-    (void)state;
     pb_qemu_cpu_set_cputype(&own, "custom-fast");
     pb_qemu_cpu_set_flags(&own, "-avx");
     assert_int_equal(compute_cpu_resolve(&models, &own, &cpu, NULL), ATL_OK);
@@ -69,12 +66,11 @@ static void the_flags_of_a_vm_override_those_of_its_model(void **state)
     assert_int_equal(compute_cpu_resolve(&models, &own, &cpu, NULL), ATL_E_ABSENT);
 }
 
-static void a_pci_device_is_found_only_under_its_vendor(void **state)
+static void a_pci_device_is_found_only_under_its_vendor(void **)
 {
     static const char database[] =
         "#\n1111  One\n\t0001  First\n\t\t0002 0002  Sub\n2222  Two\n\t0002  Second\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     assert_string_equal(compute_pci_name(database, "2222", NULL, &arena), "Two");
     assert_string_equal(compute_pci_name(database, "2222", "0002", &arena), "Second");
     assert_null(compute_pci_name(database, "1111", "0002", &arena));

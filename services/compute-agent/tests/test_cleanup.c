@@ -6,9 +6,8 @@
 #include "core/guest/journal.h"
 #include "core/guest/repairs.h"
 
-static void preexisting_volumes_are_kept(void **state)
+static void preexisting_volumes_are_kept(void **)
 {
-    (void)state;
     char volume[] = "local:101/vm-101-disk-0.raw";
     char storage[] = "far:";
     char *keep[] = {volume, storage};
@@ -18,9 +17,8 @@ static void preexisting_volumes_are_kept(void **state)
     assert_false(compute_cleanup_keeps(keep, 0, "local:101/vm-101-disk-0.raw"));
 }
 
-static void of_a_storage_that_could_not_be_read_everything_is_kept(void **state)
+static void of_a_storage_that_could_not_be_read_everything_is_kept(void **)
 {
-    (void)state;
     char storage[] = "far:";
     char *keep[] = {storage};
     assert_true(compute_cleanup_keeps(keep, 1, "far:101/vm-101-disk-0.raw"));
@@ -37,9 +35,8 @@ static bool look(struct compute_repair_state *state, const char *operation, cons
     return starts;
 }
 
-static void a_failed_repair_is_repeated_for_ever_with_growing_pauses(void **state)
+static void a_failed_repair_is_repeated_for_ever_with_growing_pauses(void **)
 {
-    (void)state;
     static const int seconds[] = {2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600, 600};
     struct compute_repair_state guest = {0};
     atl_ns now = ATL_SECOND;
@@ -55,9 +52,8 @@ static void a_failed_repair_is_repeated_for_ever_with_growing_pauses(void **stat
     assert_true(look(&guest, "rollback", "task", 1));
 }
 
-static void a_guest_has_one_repair_at_a_time_and_none_starves(void **state)
+static void a_guest_has_one_repair_at_a_time_and_none_starves(void **)
 {
-    (void)state;
     struct compute_repair_state guest = {0};
     assert_true(compute_repair_note(&guest, "rollback", "task", 1));
     assert_false(compute_repair_note(&guest, "bin", "entry", 1));
@@ -66,9 +62,8 @@ static void a_guest_has_one_repair_at_a_time_and_none_starves(void **state)
     assert_true(compute_repair_note(&guest, "bin", "entry", 2));
 }
 
-static void a_repair_that_has_succeeded_runs_again_only_for_a_new_case(void **state)
+static void a_repair_that_has_succeeded_runs_again_only_for_a_new_case(void **)
 {
-    (void)state;
     struct compute_repair_state guest = {0};
     assert_true(look(&guest, "snapshot", "first", 1));
     compute_repair_ended(&guest, NULL, 1);
@@ -86,9 +81,8 @@ static const Atoll__Guest__V1__Journal *read_twice(const char *line, struct atl_
     return compute_journal_read(compute_journal_write(journal, arena), "disk", arena);
 }
 
-static void the_stored_journal_of_a_container_keeps_its_meaning(void **state)
+static void the_stored_journal_of_a_container_keeps_its_meaning(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Guest__V1__Journal *journal = read_twice("end-restore 1 old a:one b:foreign far:", &arena);
     assert_string_equal(journal->name, "ct-copy");

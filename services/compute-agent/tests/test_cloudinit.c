@@ -10,9 +10,8 @@ static const char *const cases[] = {
     "bare",    "configdrive",    "dhcp",         "hostile",  "keys",   "root",       "static",
     "windows", "windows_static", "windows_hash", "yescrypt", "manual", "opennebula", "opennebula_windows"};
 
-static void every_case_gives_its_recorded_files(void **state)
+static void every_case_gives_its_recorded_files(void **)
 {
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         char path[4096];
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -38,9 +37,8 @@ static void every_case_gives_its_recorded_files(void **state)
     }
 }
 
-static void the_properties_of_an_appliance_replace_the_generated_ones(void **state)
+static void the_properties_of_an_appliance_replace_the_generated_ones(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char settings[] = "citype: ovf\nname: web\n";
     struct compute_file file;
@@ -57,9 +55,8 @@ static void the_properties_of_an_appliance_replace_the_generated_ones(void **sta
     assert_null(strstr(ci.files[0].text, "# a"));
 }
 
-static void hashes_are_distinguished_from_passwords(void **state)
+static void hashes_are_distinguished_from_passwords(void **)
 {
-    (void)state;
     static struct crypt_data data;
     static const char *const kinds[] = {"$1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$7$", "$y$", "$gy$"};
     for (size_t i = 0; i < ATL_COUNT(kinds); i++) {

@@ -21,9 +21,8 @@ static struct fixture *load(const char *text)
     return &fixture;
 }
 
-static void unknown_lines_survive_a_round_trip(void **state)
+static void unknown_lines_survive_a_round_trip(void **)
 {
-    (void)state;
     const char *text =
         "#a note\ncores: 2\nname: web\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\nx-future: 1\n"
         "\n[PENDING]\ndelete: net0\nmemory: 4096\nx-waits: 1\n\n[snap1]\ncores: 1\n";
@@ -44,9 +43,8 @@ static void unknown_lines_survive_a_round_trip(void **state)
     free(first);
 }
 
-static void pending_changes_show_in_the_next_configuration(void **state)
+static void pending_changes_show_in_the_next_configuration(void **)
 {
-    (void)state;
     struct fixture *f = load("cores: 2\nmemory: 1024\n\n[PENDING]\ndelete: cores\nmemory: 2048\n");
     const Atoll__Qemu__V1__Config *next = compute_config_next(&f->file, &f->arena);
     assert_false(next->has_cores);
@@ -55,17 +53,15 @@ static void pending_changes_show_in_the_next_configuration(void **state)
     assert_int_equal(f->file.main->config->cores, 2);
 }
 
-static void digest_is_sha1_of_the_text(void **state)
+static void digest_is_sha1_of_the_text(void **)
 {
-    (void)state;
     char digest[ATL_DIGEST_SIZE];
     atl_digest("abc", 3, digest);
     assert_string_equal(digest, "a9993e364706816aba3e25717850c26c9cd0d89d");
 }
 
-static void lists_keep_each_name_once(void **state)
+static void lists_keep_each_name_once(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *list = compute_list_add("", "net1", &arena);
     list = compute_list_add(list, "net10", &arena);
@@ -112,9 +108,8 @@ static const struct bad_case {
     {"memory: 512\nnuma: 1\nnuma0: cpus=0,memory=100\n", "numa", "add up"},
 };
 
-static void faults_are_named_with_their_parameter(void **state)
+static void faults_are_named_with_their_parameter(void **)
 {
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(bad_cases); i++) {
         struct fixture *f = load(bad_cases[i].text);
         struct atl_errors errors = {0};
@@ -126,9 +121,8 @@ static void faults_are_named_with_their_parameter(void **state)
     }
 }
 
-static void usual_configurations_have_no_fault(void **state)
+static void usual_configurations_have_no_fault(void **)
 {
-    (void)state;
     static const char *const good[] = {
         "",
         "scsi0: local:32,iothread=1,discard=on,ssd=1\nide2: none,media=cdrom\nboot: order=scsi0;ide2\n",
@@ -143,9 +137,8 @@ static void usual_configurations_have_no_fault(void **state)
     }
 }
 
-static void new_guest_gets_addresses_ids_and_boot_order(void **state)
+static void new_guest_gets_addresses_ids_and_boot_order(void **)
 {
-    (void)state;
     uint8_t random[COMPUTE_DEFAULTS_RANDOM];
     for (size_t i = 0; i < sizeof random; i++)
         random[i] = (uint8_t)i;
@@ -169,9 +162,8 @@ static void new_guest_gets_addresses_ids_and_boot_order(void **state)
             fail_msg("no '%s' in: %s", parts[i], out.data);
 }
 
-static void the_default_order_and_an_empty_one_reach_the_system_disk(void **state)
+static void the_default_order_and_an_empty_one_reach_the_system_disk(void **)
 {
-    (void)state;
     static const char *const defaults[][2] = {
         {"sata0: local:a.raw\nscsi0: local:b.raw\n", "scsi0"},
         {"sata0: local:a.raw\nvirtio1: local:b.raw\nide0: local:cloudinit,media=cdrom\n", "virtio1;ide0"},
@@ -189,18 +181,16 @@ static void the_default_order_and_an_empty_one_reach_the_system_disk(void **stat
     assert_string_equal(names[1], "ide2");
 }
 
-static void other_prefixes_are_kept_and_never_multicast(void **state)
+static void other_prefixes_are_kept_and_never_multicast(void **)
 {
-    (void)state;
     uint8_t random[96] = {1, 2, 3};
     struct fixture *f = load("net0: virtio,bridge=vmbr0\n");
     compute_fill_macs(f->file.main->config, random, "03:11", &f->arena);
     assert_string_equal(f->file.main->config->net[0]->value->macaddr, "02:11:11:01:02:03");
 }
 
-static void requests_for_new_volumes_are_parsed(void **state)
+static void requests_for_new_volumes_are_parsed(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         bool is_new;
@@ -222,9 +212,8 @@ static void requests_for_new_volumes_are_parsed(void **state)
     }
 }
 
-static void only_backups_of_earlier_builds_keep_the_automatic_layout(void **state)
+static void only_backups_of_earlier_builds_keep_the_automatic_layout(void **)
 {
-    (void)state;
     static const struct {
         const char *config;
         bool is_fixed;
@@ -246,9 +235,8 @@ static void only_backups_of_earlier_builds_keep_the_automatic_layout(void **stat
     }
 }
 
-static void an_unknown_property_costs_only_itself(void **state)
+static void an_unknown_property_costs_only_itself(void **)
 {
-    (void)state;
     const char *text =
         "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,novelty=1\nmeta: creation-qemu=10.1.2,novelty=7\n"
         "net1: virtio=BC:24:11:00:00:02,bridge=vmbr0,tagg=30\n";

@@ -62,9 +62,8 @@ static int order(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void every_case_compiles_as_recorded(void **state)
+static void every_case_compiles_as_recorded(void **)
 {
-    (void)state;
     char path[4096];
     char *names[128];
     size_t count = 0;
@@ -102,9 +101,8 @@ static void every_case_compiles_as_recorded(void **state)
     }
 }
 
-static void cpus_with_the_least_load_are_chosen(void **state)
+static void cpus_with_the_least_load_are_chosen(void **)
 {
-    (void)state;
     static const uint32_t load[4] = {3, 1, 2, 1};
     uint32_t cpus[4];
     assert_int_equal(compute_ct_choose_cpus(2, load, 4, cpus), 2);
@@ -116,9 +114,8 @@ static void cpus_with_the_least_load_are_chosen(void **state)
     assert_int_equal(cpus[2], 3);
 }
 
-static void volume_values_are_classified(void **state)
+static void volume_values_are_classified(void **)
 {
-    (void)state;
     assert_int_equal(compute_ct_volume_kind("local:8"), COMPUTE_CT_VOLUME_NEW);
     assert_int_equal(compute_ct_volume_kind("local:0.5"), COMPUTE_CT_VOLUME_NEW);
     assert_int_equal(compute_ct_volume_kind("local:8G"), COMPUTE_CT_VOLUME_EXISTING);
@@ -144,9 +141,8 @@ static void volume_values_are_classified(void **state)
     atl_arena_done(&arena);
 }
 
-static void sizes_are_read_and_written(void **state)
+static void sizes_are_read_and_written(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct atl_error error = {0};
     uint64_t bytes = 0;
@@ -169,9 +165,8 @@ static void sizes_are_read_and_written(void **state)
     atl_arena_done(&arena);
 }
 
-static void paths_that_leave_the_root_are_seen(void **state)
+static void paths_that_leave_the_root_are_seen(void **)
 {
-    (void)state;
     assert_true(compute_ct_path_is_clean("/"));
     assert_true(compute_ct_path_is_clean("/srv/a b/..c"));
     assert_false(compute_ct_path_is_clean("srv"));
@@ -182,9 +177,8 @@ static void paths_that_leave_the_root_are_seen(void **state)
     assert_false(compute_ct_path_is_clean("/a\nb"));
 }
 
-static void mac_addresses_are_single_and_keep_the_prefix(void **state)
+static void mac_addresses_are_single_and_keep_the_prefix(void **)
 {
-    (void)state;
     static const uint8_t random[6] = {0xff, 0xff, 0xff, 0x01, 0x02, 0xfe};
     char mac[COMPUTE_MAC_TEXT];
     compute_mac_text(NULL, random, mac);
@@ -195,9 +189,8 @@ static void mac_addresses_are_single_and_keep_the_prefix(void **state)
     assert_string_equal(mac, "02:FF:FF:01:02:FE");
 }
 
-static void nesting_warns_of_an_lxc_that_stops_docker(void **state)
+static void nesting_warns_of_an_lxc_that_stops_docker(void **)
 {
-    (void)state;
     static const struct {
         const char *version;
         bool warns;

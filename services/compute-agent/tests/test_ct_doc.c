@@ -69,9 +69,8 @@ static const char *encode_doc(struct given *given)
 
 #define SET(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-static void file_that_is_read_is_written_the_same(void **state)
+static void file_that_is_read_is_written_the_same(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     const char *digest = atl_arena_strdup(&given.arena, given.doc.digest);
@@ -80,9 +79,8 @@ static void file_that_is_read_is_written_the_same(void **state)
     free_fixture(&given);
 }
 
-static void a_stopped_container_applies_all_changes(void **state)
+static void a_stopped_container_applies_all_changes(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     assert_atl_ok(
@@ -96,9 +94,8 @@ static void a_stopped_container_applies_all_changes(void **state)
     free_fixture(&given);
 }
 
-static void a_running_container_applies_limits_and_defers_the_rest(void **state)
+static void a_running_container_applies_limits_and_defers_the_rest(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     assert_atl_ok(update(&given, SET("memory", "1024", "hostname", "new", "onboot", "1"), "net0", NULL, true),
@@ -133,9 +130,8 @@ static void a_running_container_applies_limits_and_defers_the_rest(void **state)
     free_fixture(&given);
 }
 
-static void a_pending_change_can_be_reverted(void **state)
+static void a_pending_change_can_be_reverted(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     assert_atl_ok(update(&given, SET("hostname", "new"), "net0", NULL, true), &given.error);
@@ -150,9 +146,8 @@ static void a_pending_change_can_be_reverted(void **state)
     free_fixture(&given);
 }
 
-static void volume_of_a_removed_mount_point_becomes_unused_and_can_be_freed(void **state)
+static void volume_of_a_removed_mount_point_becomes_unused_and_can_be_freed(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     assert_atl_ok(update(&given, NULL, "mp0", NULL, false), &given.error);
@@ -166,9 +161,8 @@ static void volume_of_a_removed_mount_point_becomes_unused_and_can_be_freed(void
     free_fixture(&given);
 }
 
-static void unused_volume_that_is_mounted_again_is_not_unused(void **state)
+static void unused_volume_that_is_mounted_again_is_not_unused(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     assert_atl_ok(update(&given, NULL, "mp0", NULL, false), &given.error);
@@ -180,9 +174,8 @@ static void unused_volume_that_is_mounted_again_is_not_unused(void **state)
     free_fixture(&given);
 }
 
-static void invalid_changes_are_rejected_by_name(void **state)
+static void invalid_changes_are_rejected_by_name(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     assert_int_equal(update(&given, NULL, "nonsense", NULL, false), ATL_E_INVALID);
@@ -198,9 +191,8 @@ static void invalid_changes_are_rejected_by_name(void **state)
     free_fixture(&given);
 }
 
-static void locked_or_changed_file_is_refused(void **state)
+static void locked_or_changed_file_is_refused(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, base);
     struct compute_ct_update stale = {.digest = "0000000000000000000000000000000000000000",
@@ -213,9 +205,8 @@ static void locked_or_changed_file_is_refused(void **state)
     free_fixture(&given);
 }
 
-static void the_halt_signal_matches_the_init_system(void **state)
+static void the_halt_signal_matches_the_init_system(void **)
 {
-    (void)state;
     assert_int_equal(
         compute_ct_halt_signal("Name:\tsystemd\nSigBlk:\t7fe3c0fe28014a03\nSigCgt:\t00000001000004ec\n", 34),
         37);
@@ -232,9 +223,8 @@ static void the_halt_signal_matches_the_init_system(void **state)
     assert_int_equal(compute_ct_signal("SIGNONSENSE", 34), 0);
 }
 
-static void kernel_texts_are_read(void **state)
+static void kernel_texts_are_read(void **)
 {
-    (void)state;
     uint64_t bytes_read = 0;
     uint64_t written_bytes = 0;
     compute_ct_io("8:0 Read 100\n8:0 Write 20\n8:16 Read 1\nTotal 121\n", 1, &bytes_read, &written_bytes);
@@ -260,9 +250,8 @@ static void kernel_texts_are_read(void **state)
     assert_false(compute_ct_run_from_text("init x\n", &run));
 }
 
-static void node_texts_are_read(void **state)
+static void node_texts_are_read(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct compute_node_cpu cpu;
     compute_node_parse_cpuinfo(
@@ -309,9 +298,8 @@ static void node_texts_are_read(void **state)
 }
 
 /* An older version neither applies nor loses a pending change from a newer version. */
-static void unknown_pending_lines_are_kept(void **state)
+static void unknown_pending_lines_are_kept(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, "hostname: a\nmemory: 64\n\n[pve:pending]\nx-waits: 1\n");
     assert_int_equal(update(&given, (const char *const[]){"memory", "72", NULL}, NULL, NULL, true), ATL_OK);
@@ -320,9 +308,8 @@ static void unknown_pending_lines_are_kept(void **state)
     free_fixture(&given);
 }
 
-static void unchanged_values_do_not_become_pending(void **state)
+static void unchanged_values_do_not_become_pending(void **)
 {
-    (void)state;
     static const char *const same[][3] = {
         {"hostname", "ct"},
         {"ostype", "debian"},
@@ -358,9 +345,8 @@ static void unchanged_values_do_not_become_pending(void **state)
     }
 }
 
-static void unused_volume_that_is_needed_or_protected_is_not_freed(void **state)
+static void unused_volume_that_is_needed_or_protected_is_not_freed(void **)
 {
-    (void)state;
     static const char *const mount[] = {"mp1", "local:101/a.raw,mp=/a", NULL};
     static const char *const same[] = {"unused0", "local:101/a.raw", NULL};
     static const char *const other[] = {"unused0", "local:102/a.raw", NULL};
@@ -378,9 +364,8 @@ static void unused_volume_that_is_needed_or_protected_is_not_freed(void **state)
     free_fixture(&given);
 }
 
-static void own_id_map_decides_who_owns_the_volumes(void **state)
+static void own_id_map_decides_who_owns_the_volumes(void **)
 {
-    (void)state;
     const struct compute_ct_host_info host_info = {.map_first = 100000, .map_count = 65536};
     const struct atl_line *raw = NULL;
     struct given given;
@@ -397,9 +382,8 @@ static void own_id_map_decides_who_owns_the_volumes(void **state)
     free_fixture(&given);
 }
 
-static void volume_of_a_withdrawn_mount_point_becomes_unused(void **state)
+static void volume_of_a_withdrawn_mount_point_becomes_unused(void **)
 {
-    (void)state;
     struct given given;
     for (int revert = 0; revert < 2; revert++) {
         read_text(&given, base);
@@ -412,9 +396,8 @@ static void volume_of_a_withdrawn_mount_point_becomes_unused(void **state)
     }
 }
 
-static void settings_without_effect_are_named(void **state)
+static void settings_without_effect_are_named(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {base, NULL},
         {"net1: name=e,firewall=1\n", NULL},
@@ -439,9 +422,8 @@ static void settings_without_effect_are_named(void **state)
     }
 }
 
-static void a_restore_is_live_only_if_no_open_can_miss_its_file(void **state)
+static void a_restore_is_live_only_if_no_open_can_miss_its_file(void **)
 {
-    (void)state;
     static const struct {
         const char *text, *kernel;
         bool is_live;
@@ -463,9 +445,8 @@ static void a_restore_is_live_only_if_no_open_can_miss_its_file(void **state)
     }
 }
 
-static void no_mount_point_hides_another(void **state)
+static void no_mount_point_hides_another(void **)
 {
-    (void)state;
     struct given given;
     read_text(&given, "mp0: /a,mp=/srv/db/log\nmp1: /b,mp=/srvx\nmp2: /c,mp=//srv/\nmp3: /d,mp=/srv/db\n"
                       "[pve:pending]\nmp4: /e,mp=/opt/app\nmp5: /f,mp=/opt\nmp6: /g,mp=/srvx/y/z\n");

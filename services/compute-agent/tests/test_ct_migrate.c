@@ -6,9 +6,8 @@
 
 static struct atl_arena arena;
 
-static int free_arena(void **state)
+static int free_arena(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -69,9 +68,8 @@ static void assert_only(const struct atl_errors *errors, const char *field, cons
                  errors->items[0].text);
 }
 
-static void every_volume_is_found_once_and_local_ones_are_copied(void **state)
+static void every_volume_is_found_once_and_local_ones_are_copied(void **)
 {
-    (void)state;
     read_file(file);
     assert_int_equal(count, 6);
     assert_int_equal(run_plan(NULL)->count, 0);
@@ -94,9 +92,8 @@ static void every_volume_is_found_once_and_local_ones_are_copied(void **state)
     assert_null(bridges[2]);
 }
 
-static void a_map_selects_the_target_storages(void **state)
+static void a_map_selects_the_target_storages(void **)
 {
-    (void)state;
     static const struct {
         const char *map;
         const char *local;
@@ -124,9 +121,8 @@ static void a_map_selects_the_target_storages(void **state)
     assert_only(run_plan("a:b,a:c"), "target-storage", "twice");
 }
 
-static void volumes_that_cannot_migrate_are_named(void **state)
+static void volumes_that_cannot_migrate_are_named(void **)
 {
-    (void)state;
     read_file("mp0: /srv/host,mp=/host\nrootfs: local:101/vm-101-disk-0.raw\n");
     assert_only(run_plan(NULL), "mp0", "local path");
     read_file("mp0: local:102/vm-102-disk-0.raw,mp=/x\nrootfs: local:101/vm-101-disk-0.raw\n");
@@ -147,9 +143,8 @@ static struct atl_errors *run_checks(const struct compute_ct_move_target *target
     return errors;
 }
 
-static void the_target_must_have_bridges_storages_and_space(void **state)
+static void the_target_must_have_bridges_storages_and_space(void **)
 {
-    (void)state;
     static const char *const raw[] = {"raw", NULL};
     static const char *const none[] = {NULL};
     static const char *const missing[] = {"vmbr1"};
@@ -182,9 +177,8 @@ static void the_target_must_have_bridges_storages_and_space(void **state)
     assert_only(run_checks(&target), "unused0", "does not have");
 }
 
-static void the_file_becomes_the_targets(void **state)
+static void the_file_becomes_the_targets(void **)
 {
-    (void)state;
     struct atl_buf text = {0};
     read_file(file);
     find_move("rootfs")->to_volid = "big:101/vm-101-disk-7.raw";

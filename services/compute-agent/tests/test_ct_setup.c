@@ -73,9 +73,8 @@ static void record(const char *name, const char *config_text, bool first)
     "net2: name=eth2,bridge=vmbr0,ip=192.0.2.5/32,gw=192.0.2.1\n"
 #define ROOT "rootfs: local:101/vm-101-disk-0.raw\n"
 
-static void files_of_each_kind_of_system_are_as_recorded(void **state)
+static void files_of_each_kind_of_system_are_as_recorded(void **)
 {
-    (void)state;
     record("debian", "hostname: web1.example.org\nostype: debian\n" NETS ROOT, false);
     record("debian-first",
            "hostname: web1\nostype: debian\nnameserver: 10.0.0.2\nsearchdomain: example.org\n" ROOT, true);
@@ -88,7 +87,7 @@ static void files_of_each_kind_of_system_are_as_recorded(void **state)
     record("no-hostname", "ostype: debian\n" ROOT, false);
 }
 
-static void new_containers_of_each_distribution_are_as_recorded(void **state)
+static void new_containers_of_each_distribution_are_as_recorded(void **)
 {
     static const struct {
         const char *name;
@@ -103,7 +102,6 @@ static void new_containers_of_each_distribution_are_as_recorded(void **state)
         {"new-arch", "ID=arch\n", "/lib/systemd/systemd-networkd"},
         {"new-opensuse", "ID=\"opensuse-leap\"\n", "/usr/sbin/wicked"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_FREE_AT_EXIT char *config =
             atl_format("hostname: web1\nostype: %s\n" NETS ROOT,
@@ -114,7 +112,7 @@ static void new_containers_of_each_distribution_are_as_recorded(void **state)
     installed = "";
 }
 
-static void a_system_is_known_by_its_id_its_relatives_or_its_release_file(void **state)
+static void a_system_is_known_by_its_id_its_relatives_or_its_release_file(void **)
 {
     static const struct {
         const char *os_release;
@@ -135,7 +133,6 @@ static void a_system_is_known_by_its_id_its_relatives_or_its_release_file(void *
         {"", "", "/etc/alpine-release", "alpine"},
         {"", "", "", "unmanaged"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         installed = cases[i].file;
         assert_string_equal(compute_ct_setup_ostype(cases[i].os_release, cases[i].lsb_release, is_installed),
@@ -155,17 +152,15 @@ static bool is_clone_setup_empty(const char *config_text)
     return compute_ct_setup_is_empty(setup, &arena);
 }
 
-static void only_an_unmanaged_clone_without_a_time_zone_needs_no_setup(void **state)
+static void only_an_unmanaged_clone_without_a_time_zone_needs_no_setup(void **)
 {
-    (void)state;
     assert_true(is_clone_setup_empty("hostname: web1\nostype: unmanaged\n" NETS ROOT));
     assert_false(is_clone_setup_empty("ostype: unmanaged\ntimezone: Asia/Seoul\n" ROOT));
     assert_false(is_clone_setup_empty("ostype: debian\n" ROOT));
 }
 
-static void a_clone_gets_a_new_machine_id_without_a_first_boot(void **state)
+static void a_clone_gets_a_new_machine_id_without_a_first_boot(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Lxc__V1__Setup setup = pb_lxc_setup();
     pb_lxc_setup_set_is_clone(&setup, true);

@@ -13,9 +13,8 @@ static const struct compute_dhcp6_exchange request = {
 static const uint8_t reply[] = {7, 1,  2, 3, CLIENT, SERVER, 0,       3, 0, 40, 0,   0, 0, 1, 0,  0,
                                 0, 50, 0, 0, 0,      80,     ADDRESS, 0, 0, 0,  100, 0, 0, 0, 200};
 
-static void a_renewal_names_the_server_and_the_address_of_the_reply(void **state)
+static void a_renewal_names_the_server_and_the_address_of_the_reply(void **)
 {
-    (void)state;
     static const uint8_t renewal[] = {5, 1, 2,       3, CLIENT, SERVER, 0, 8, 0, 2, 1, 44, 0,
                                       3, 0, 40,      0, 0,      0,      1, 0, 0, 0, 0, 0,  0,
                                       0, 0, ADDRESS, 0, 0,      0,      0, 0, 0, 0, 0};
@@ -31,9 +30,8 @@ static void a_renewal_names_the_server_and_the_address_of_the_reply(void **state
     assert_memory_equal(message.data, renewal, sizeof renewal);
 }
 
-static void foreign_and_damaged_replies_are_ignored(void **state)
+static void foreign_and_damaged_replies_are_ignored(void **)
 {
-    (void)state;
     enum { TYPE = 0, ID = 3, MAC = 17, FIRST_OF_ADDRESS = 45, VALID = 68 };
     static const size_t places[] = {TYPE, ID, MAC, FIRST_OF_ADDRESS, VALID};
     struct compute_dhcp6_lease lease;

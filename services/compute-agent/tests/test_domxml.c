@@ -25,9 +25,8 @@ static int name_order(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static int find_cases(void **state)
+static int find_cases(void **)
 {
-    (void)state;
     char path[4096];
     (void)snprintf(path, sizeof path, "%s/tests/scenario/compute/domxml", source_dir());
     DIR *folder = opendir(path);
@@ -43,9 +42,8 @@ static int find_cases(void **state)
     return 0;
 }
 
-static int free_cases(void **state)
+static int free_cases(void **)
 {
-    (void)state;
     for (size_t i = 0; i < case_count; i++)
         free(cases[i]);
     return 0;
@@ -87,9 +85,8 @@ static void read_info(const char *text, struct compute_machine *machine)
     machine->cgroup2 = strstr(line, "cgroup2") != NULL;
 }
 
-static void every_case_gives_its_recorded_domain(void **state)
+static void every_case_gives_its_recorded_domain(void **)
 {
-    (void)state;
     static const struct compute_bridge bridges[] = {{"vmbr0", 1500}, {"vmbr9", 9000}};
     static const struct compute_host_device devices[] = {{"hostpci0", "0000:01:00.0,0000:01:00.1"},
                                                          {"hostpci1", "0000:02:00.0"},
@@ -127,9 +124,8 @@ static void every_case_gives_its_recorded_domain(void **state)
     }
 }
 
-static void texts_of_any_bytes_stay_inside_their_element(void **state)
+static void texts_of_any_bytes_stay_inside_their_element(void **)
 {
-    (void)state;
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
     compute_xml_begin(&xml, "a");
     compute_xml_attr(&xml, "b", "'\"<>&\n\x01\xff\xc3\xa9\xed\xa0\x80");
@@ -139,9 +135,8 @@ static void texts_of_any_bytes_stay_inside_their_element(void **state)
                         "<a b='&apos;&quot;&lt;&gt;&amp;&#10;?\?\xc3\xa9?\?\?'>]]&gt;&lt;/a&gt;?\?\?</a>\n");
 }
 
-static void a_domain_takes_the_same_firmware_from_another_folder(void **state)
+static void a_domain_takes_the_same_firmware_from_another_folder(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char xml[] = "<os><loader type='pflash'>/usr/share/OVMF/OVMF_CODE.fd</loader></os>";
     assert_string_equal(compute_domain_move_firmware(xml, "/a&b/OVMF_CODE.fd", &arena),
@@ -152,9 +147,8 @@ static void a_domain_takes_the_same_firmware_from_another_folder(void **state)
     assert_string_equal(compute_domain_move_firmware("<os/>", "/a/OVMF_CODE.fd", &arena), "<os/>");
 }
 
-static void a_package_is_missing_only_if_the_domain_needs_it(void **state)
+static void a_package_is_missing_only_if_the_domain_needs_it(void **)
 {
-    (void)state;
     static const char spice[] = "<graphics type='spice'/>";
     static const char folder[] = "<driver type='virtiofs'/>";
     static const char plain[] = "<value>vnc</value><value>vga</value>";
@@ -166,9 +160,8 @@ static void a_package_is_missing_only_if_the_domain_needs_it(void **state)
     assert_null(compute_domain_missing_package("<graphics type='vnc'/>", plain, false));
 }
 
-static void only_a_new_empty_efi_disk_gets_the_type_4m(void **state)
+static void only_a_new_empty_efi_disk_gets_the_type_4m(void **)
 {
-    (void)state;
     static const char *const requests[][2] = {{"local:1", "4m"},
                                               {"local:1,efitype=2m", "2m"},
                                               {"local:100/vm-100-disk-0.raw", ""},
@@ -183,9 +176,8 @@ static void only_a_new_empty_efi_disk_gets_the_type_4m(void **state)
     }
 }
 
-static void the_cause_of_a_failed_start_is_the_end_of_the_output(void **state)
+static void the_cause_of_a_failed_start_is_the_end_of_the_output(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *message =
         "internal error: process exited: 2027-01-01T07:00:00Z qemu-system-x86_64: warning: first\n";
@@ -201,7 +193,7 @@ static void the_cause_of_a_failed_start_is_the_end_of_the_output(void **state)
                 strstr(cause, "0: not found") != NULL);
 }
 
-static void a_trial_leaves_out_arguments_that_may_reach_the_host(void **state)
+static void a_trial_leaves_out_arguments_that_may_reach_the_host(void **)
 {
     static const char *const arguments[][2] = {
         {"-cpu host,kvm=on -device isa-applesmc,osk='a (c) b' -smbios type=2", ""},
@@ -209,18 +201,16 @@ static void a_trial_leaves_out_arguments_that_may_reach_the_host(void **state)
         {"-device vfio-pci,host=01:00.0", "-device"},
         {"-smbios file=table", "-smbios"},
     };
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (size_t i = 0; i < ATL_COUNT(arguments); i++)
         assert_string_equal(compute_args_reach_host(arguments[i][0], &arena) ?: "", arguments[i][1]);
 }
 
-static void uefi_with_a_boot_disk_that_it_cannot_see_gets_a_warning(void **state)
+static void uefi_with_a_boot_disk_that_it_cannot_see_gets_a_warning(void **)
 {
     static const char *const files[][2] = {{"bios: ovmf\nscsihw: pvscsi\nscsi0: a:vm-100-disk-0\n", "scsihw"},
                                            {"bios: ovmf\nscsihw: pvscsi\nsata0: a:vm-100-disk-0\n", ""},
                                            {"scsihw: pvscsi\nscsi0: a:vm-100-disk-0\n", ""}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(files); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct compute_file file;

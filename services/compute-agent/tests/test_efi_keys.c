@@ -37,9 +37,8 @@ static size_t put_store(uint8_t *store, const char *kek_text, const char *db_tex
                         db_text);
 }
 
-static void the_new_variables_follow_a_torn_header_directly(void **state)
+static void the_new_variables_follow_a_torn_header_directly(void **)
 {
-    (void)state;
     uint8_t firmware[SIZE];
     (void)put_store(firmware, "Microsoft Corporation KEK 2K CA 2023",
                     "Microsoft UEFI CA 2023, Windows UEFI CA 2023");

@@ -3,9 +3,8 @@
 
 #include "core/node/figures.h"
 
-static void only_a_cgroup_of_the_machine_itself_counts(void **state)
+static void only_a_cgroup_of_the_machine_itself_counts(void **)
 {
-    (void)state;
     char path[64];
     assert_true(compute_node_parse_vm_cgroup("0::/machine.slice/machine-qemu\\x2d1.scope/libvirt/emulator\n",
                                              path, sizeof path));
@@ -18,9 +17,8 @@ static void only_a_cgroup_of_the_machine_itself_counts(void **state)
         compute_node_parse_vm_cgroup("0::/\n1:cpu:/machine/qemu-1-a.libvirt-qemu\n", path, sizeof path));
 }
 
-static void traffic_is_read_for_each_interface(void **state)
+static void traffic_is_read_for_each_interface(void **)
 {
-    (void)state;
     const char *text = "Inter-| Receive\n face |bytes\n  tap100i2: 11 1 0 0 0 0 0 0 22 2 0 0 0 0 0 0\n";
     struct compute_traffic traffic;
     uint32_t vmid = 0;

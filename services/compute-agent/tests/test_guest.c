@@ -5,9 +5,8 @@
 #include "core/guest/guest.h"
 #include "core/guest/needs.h"
 
-static void each_kind_has_its_folder(void **state)
+static void each_kind_has_its_folder(void **)
 {
-    (void)state;
     char path[COMPUTE_GUEST_PATH_MAX];
     compute_guest_path(compute_guest_kind_from_text("qemu"), "n1", 100, path);
     assert_string_equal(path, "nodes/n1/qemu-server/100.conf");
@@ -15,9 +14,8 @@ static void each_kind_has_its_folder(void **state)
     assert_string_equal(path, "nodes/n1/lxc/");
 }
 
-static void only_guest_files_have_an_id(void **state)
+static void only_guest_files_have_an_id(void **)
 {
-    (void)state;
     static const char *const others[] = {"", "lxc/", "lxc/99.conf", "lxc/1000000000.conf",
                                          "lxc/100.conf.tmp"};
     assert_int_equal(compute_guest_vmid_from_path("nodes/n1/lxc/100.conf"), 100);
@@ -26,9 +24,8 @@ static void only_guest_files_have_an_id(void **state)
         assert_int_equal(compute_guest_vmid_from_path(others[i]), 0);
 }
 
-static void both_kinds_report_a_lock_with_one_code(void **state)
+static void both_kinds_report_a_lock_with_one_code(void **)
 {
-    (void)state;
     struct atl_error error = {0};
     assert_int_equal(compute_guest_check_unlocked(&compute_vm_kind, NULL, &error), ATL_OK);
     assert_int_equal(compute_guest_check_unlocked(&compute_vm_kind, "migrate", &error), ATL_E_STATE);
@@ -38,9 +35,8 @@ static void both_kinds_report_a_lock_with_one_code(void **state)
     assert_string_equal(error.text, "CT is locked (backup)");
 }
 
-static void a_used_id_has_the_text_that_clients_know(void **state)
+static void a_used_id_has_the_text_that_clients_know(void **)
 {
-    (void)state;
     struct atl_error error = {0};
     assert_int_equal(compute_guest_fail_exists(&compute_vm_kind, "pve", 100, NULL, &error), ATL_E_EXISTS);
     assert_string_equal(error.text, "unable to create VM 100 - VM 100 already exists on node 'pve'");
@@ -48,9 +44,8 @@ static void a_used_id_has_the_text_that_clients_know(void **state)
     assert_string_equal(error.text, "CT 100 already exists on node 'pve'");
 }
 
-static void only_a_tag_that_changes_needs_an_administrator(void **state)
+static void only_a_tag_that_changes_needs_an_administrator(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Qemu__V1__Config before = pb_qemu_config();
     Atoll__Qemu__V1__Config after = pb_qemu_config();

@@ -6,9 +6,8 @@
 #include "core/vm/domxml.h"
 #include "core/vm/drive.h"
 
-static void the_state_decides_the_effect_of_a_command(void **state)
+static void the_state_decides_the_effect_of_a_command(void **)
 {
-    (void)state;
     /* One letter per command, in their order: d(o) k(already so) r(efuse) u(npause first). */
     static const char *const expected[COMPUTE_STATES] = {"dkkrrrr", "rdddddk", "uduudkd"};
     for (int at = 0; at < COMPUTE_STATES; at++)
@@ -23,9 +22,8 @@ static void the_state_decides_the_effect_of_a_command(void **state)
         }
 }
 
-static void errors_use_the_texts_that_clients_match(void **state)
+static void errors_use_the_texts_that_clients_match(void **)
 {
-    (void)state;
     char text[128];
     compute_guest_action_text(COMPUTE_STOPPED, COMPUTE_RESET, 100, text);
     assert_string_equal(text, "VM 100 not running");
@@ -33,25 +31,22 @@ static void errors_use_the_texts_that_clients_match(void **state)
     assert_string_equal(text, "VM 100 already running");
 }
 
-static void a_shutdown_waits_a_minute_by_default(void **state)
+static void a_shutdown_waits_a_minute_by_default(void **)
 {
-    (void)state;
     assert_int_equal(compute_shutdown_wait_s(-1, NULL), 60);
     assert_int_equal(compute_shutdown_wait_s(-1, "order=1,down=300"), 300);
     assert_int_equal(compute_shutdown_wait_s(0, "down=300"), 0);
     assert_int_equal(compute_shutdown_wait_s(INT64_MAX, NULL), COMPUTE_WAIT_MAX_S);
 }
 
-static void every_state_and_command_has_a_name(void **state)
+static void every_state_and_command_has_a_name(void **)
 {
-    (void)state;
     for (int i = 0; i < COMPUTE_STATES; i++)
         assert_non_null(compute_state_to_text((enum compute_state)i));
 }
 
-static void startup_texts_are_read(void **state)
+static void startup_texts_are_read(void **)
 {
-    (void)state;
     struct compute_startup startup;
     compute_startup_parse("order=3,up=30,down=60", 100, &startup);
     assert_true(startup.has_order);
@@ -68,9 +63,8 @@ static void startup_texts_are_read(void **state)
     }
 }
 
-static void ordered_guests_start_first_and_stop_last(void **state)
+static void ordered_guests_start_first_and_stop_last(void **)
 {
-    (void)state;
     static const struct {
         uint32_t vmid;
         const char *text;
@@ -92,9 +86,8 @@ static void ordered_guests_start_first_and_stop_last(void **state)
     assert_int_equal(compute_shutdown_group(list, 0), 0);
 }
 
-static void domain_names_survive_a_round_trip(void **state)
+static void domain_names_survive_a_round_trip(void **)
 {
-    (void)state;
     char name[COMPUTE_DOMAIN_NAME_MAX];
     compute_domain_name(999999999, name);
     assert_string_equal(name, "atoll-999999999");
@@ -105,9 +98,8 @@ static void domain_names_survive_a_round_trip(void **state)
         assert_int_equal(compute_domain_vmid(others[i]), 0);
 }
 
-static void sizes_are_read_and_written_exactly(void **state)
+static void sizes_are_read_and_written_exactly(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         uint64_t bytes;
@@ -137,9 +129,8 @@ static void sizes_are_read_and_written_exactly(void **state)
     }
 }
 
-static void drive_names_match_the_buses(void **state)
+static void drive_names_match_the_buses(void **)
 {
-    (void)state;
     enum compute_bus bus = COMPUTE_IDE;
     uint32_t index = 99;
     assert_true(compute_drive_name("virtio15", &bus, &index));

@@ -18,13 +18,12 @@ static Atoll__Qemu__V1__Config *config_with(const char *net, const char *ipconfi
     return config;
 }
 
-static void each_part_of_an_interface_affects_a_running_vm(void **state)
+static void each_part_of_an_interface_affects_a_running_vm(void **)
 {
     static const char *const parts[] = {"firewall=0", "firewall=1", "link_down=1", "mtu=1400",
                                         "rate=2",     "tag=5",      "trunks=7"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Qemu__V1__Config *plain = config_with(NET, NULL, &arena);
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(parts); i++)
         if (compute_domain_same(
                 plain, config_with(atl_arena_format(&arena, NET ",%s", parts[i]), NULL, &arena), NULL))
@@ -49,13 +48,12 @@ static const char *find_held(const Atoll__Qemu__V1__Config *before, const Atoll_
     return fields;
 }
 
-static void only_new_claims_on_the_same_vnet_meet_a_reservation(void **state)
+static void only_new_claims_on_the_same_vnet_meet_a_reservation(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Qemu__V1__Config *copy = config_with(NET, "ip6=FD00:0::05/64", &arena);
     const Atoll__Qemu__V1__Config *away =
         config_with("e1000=BC:24:11:00:00:0A,bridge=other", "ip6=fd00::5/64", &arena);
-    (void)state;
     pb_qemu_config_set_name(copy, "DB.example.test");
     assert_string_equal(find_held(NULL, copy, HELD "ready", &arena), "net0 ipconfig0 name ");
     assert_string_equal(find_held(away, copy, HELD "released,until=9", &arena), "net0 ipconfig0 name ");
@@ -65,7 +63,7 @@ static void only_new_claims_on_the_same_vnet_meet_a_reservation(void **state)
         find_held(copy, config_with(NET ",rate=1", "ip6=fd00::5/64", &arena), HELD "ready", &arena), "");
 }
 
-static void a_mac_address_is_held_by_a_guest_on_the_same_bridge(void **state)
+static void a_mac_address_is_held_by_a_guest_on_the_same_bridge(void **)
 {
     static const struct {
         const char *file;
@@ -77,7 +75,6 @@ static void a_mac_address_is_held_by_a_guest_on_the_same_bridge(void **state)
          false},
         {"memory: 64\n\n[old]\nnet0: virtio=BC:24:11:00:00:0A,bridge=vmbr0\n", false}};
     struct compute_claim claim = {COMPUTE_CLAIM_MAC, "net0", "vmbr0", "BC:24:11:00:00:0A"};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         bool is_held = false;
         compute_claims_match_guest(&(const struct compute_claims){.items = &claim, .count = 1}, cases[i].file,

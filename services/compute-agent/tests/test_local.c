@@ -5,9 +5,8 @@
 #include "core/local/report.h"
 #include "core/local/rescan.h"
 
-static void a_rescan_adds_only_volumes_that_nothing_uses(void **state)
+static void a_rescan_adds_only_volumes_that_nothing_uses(void **)
 {
-    (void)state;
     static const char text[] = "scsi0: a:100/vm-100-disk-0.raw,size=1G\nunused0: a:100/vm-100-disk-1.raw\n\n"
                                "[old]\nscsi1: a:100/vm-100-disk-2.raw\n";
     /* The storages a and b share a folder. */
@@ -35,9 +34,8 @@ static void a_rescan_adds_only_volumes_that_nothing_uses(void **state)
                         "VM 100 add unreferenced volume 'a:100/vm-100-disk-3.raw' as 'unused1' to config\n");
 }
 
-static void a_command_is_split_only_outside_quotes(void **state)
+static void a_command_is_split_only_outside_quotes(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf lines = {0};
     compute_report_command("LC_ALL=C HOME='/a /b' /usr/bin/qemu -name 'it'\\''s -a' -S -m 64\n", &lines);
     assert_string_equal(lines.data, "/usr/bin/qemu\n-name 'it'\\''s -a'\n-S\n-m 64\n");

@@ -154,9 +154,8 @@ static const char config_text[] = "arch: amd64\nhostname: ct1\nmemory: 64\nswap:
                                   "net0: name=eth0,bridge=ctbr0,hwaddr=BC:24:11:00:00:01,ip=10.66.0.5/24\n"
                                   "rootfs: x:9101/vm-9101-disk-0.raw,size=32M\nunprivileged: 1\n";
 
-static int setup_group(void **state)
+static int setup_group(void **)
 {
-    (void)state;
     if (geteuid() != 0) {
         print_message("needs root\n");
         exit(77);
@@ -201,9 +200,8 @@ static void stop_if_running(const struct compute_ct_host *host)
         print_message("stop: %s\n", error.text);
 }
 
-static int teardown_group(void **state)
+static int teardown_group(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     stop_if_running(&host);
     compute_ct_clean(&host, VMID);
@@ -217,9 +215,8 @@ static int teardown_group(void **state)
     return 0;
 }
 
-static void templates_of_every_kind_are_unpacked_with_the_containers_ids(void **state)
+static void templates_of_every_kind_are_unpacked_with_the_containers_ids(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     static const char *const kinds[] = {"root.tar.xz", "root.tar.zst", "root.tar.gz"};
     for (size_t i = 0; i < ATL_COUNT(kinds); i++) {
@@ -232,9 +229,8 @@ static void templates_of_every_kind_are_unpacked_with_the_containers_ids(void **
     }
 }
 
-static void an_unprivileged_container_starts_and_reports_usage(void **state)
+static void an_unprivileged_container_starts_and_reports_usage(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct compute_ct_run now;
     char ready[128];
@@ -258,9 +254,8 @@ static void an_unprivileged_container_starts_and_reports_usage(void **state)
     assert_in_range(use.uptime_s, 0, 60);
 }
 
-static void limits_are_set_and_change_while_it_runs(void **state)
+static void limits_are_set_and_change_while_it_runs(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct atl_arena arena = {0};
     struct atl_error error = {0};
@@ -287,9 +282,8 @@ static void limits_are_set_and_change_while_it_runs(void **state)
     atl_arena_done(&arena);
 }
 
-static void addresses_inside_are_listed(void **state)
+static void addresses_inside_are_listed(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct compute_ct_run now;
     struct atl_arena arena = {0};
@@ -309,9 +303,8 @@ static void addresses_inside_are_listed(void **state)
     atl_arena_done(&arena);
 }
 
-static void frozen_container_thaws_and_a_second_agent_finds_it(void **state)
+static void frozen_container_thaws_and_a_second_agent_finds_it(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct compute_ct_host again = probe(); /* a restarted agent knows only its folders */
     struct compute_ct_run before;
@@ -326,9 +319,8 @@ static void frozen_container_thaws_and_a_second_agent_finds_it(void **state)
     assert_int_equal(before.init, after.init);
 }
 
-static void nothing_of_it_is_mounted_on_the_host(void **state)
+static void nothing_of_it_is_mounted_on_the_host(void **)
 {
-    (void)state;
     assert_false(has_text("/proc/self/mounts", "disk.raw"));
     char lxc_path[128];
     (void)snprintf(lxc_path, sizeof lxc_path, "%s/run/lxc", top);
@@ -344,9 +336,8 @@ static bool may_grow_in_use(void)
     return line != NULL && (strtoull(line + 7, NULL, 16) >> 24 & 1) != 0;
 }
 
-static void the_volume_of_a_stopped_container_grows(void **state)
+static void the_volume_of_a_stopped_container_grows(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct atl_error error = {0};
     assert_atl_ok(compute_ct_grow_check_wait(image, 32 << 20, false, &error), &error);
@@ -355,9 +346,8 @@ static void the_volume_of_a_stopped_container_grows(void **state)
     run("mkdir -p m; mount -o loop,ro disk.raw m; test $(($(stat -f -c '%b*%S' m))) -gt 83886080; umount m");
 }
 
-static void resize_that_runs_out_of_space_is_undone(void **state)
+static void resize_that_runs_out_of_space_is_undone(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct atl_error error = {0};
     ATL_FREE_AT_EXIT char *path = atl_format("%s/full/a.raw", top);
@@ -370,9 +360,8 @@ static void resize_that_runs_out_of_space_is_undone(void **state)
     run("e2fsck -fn full/a.raw && test $(stat -c %s full/a.raw) = 32505856 && umount full");
 }
 
-static void volume_grows_while_it_runs(void **state)
+static void volume_grows_while_it_runs(void **)
 {
-    (void)state;
     if (!may_grow_in_use()) {
         print_message("no CAP_SYS_RESOURCE on this machine\n");
         skip();
@@ -388,9 +377,8 @@ static void volume_grows_while_it_runs(void **state)
     assert_in_range(space.total_bytes, 50 << 20, 64 << 20);
 }
 
-static void shutdown_lets_busybox_power_off_and_stop_is_at_once(void **state)
+static void shutdown_lets_busybox_power_off_and_stop_is_at_once(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct compute_ct_run now;
     struct atl_error error = {0};
@@ -410,9 +398,8 @@ static bool runs_as_another(const struct compute_ct_host *host, int old_init)
     return compute_ct_running(host, VMID, &now) && now.init != old_init;
 }
 
-static void container_that_reboots_itself_is_found_again(void **state)
+static void container_that_reboots_itself_is_found_again(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct compute_ct_run before;
     struct compute_ct_run after;
@@ -430,9 +417,8 @@ static void container_that_reboots_itself_is_found_again(void **state)
     assert_false(compute_ct_running(&host, VMID, &after));
 }
 
-static void shutdown_that_is_not_heard_ends_at_its_deadline(void **state)
+static void shutdown_that_is_not_heard_ends_at_its_deadline(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct compute_ct_run now;
     struct atl_error error = {0};
@@ -444,9 +430,8 @@ static void shutdown_that_is_not_heard_ends_at_its_deadline(void **state)
     assert_atl_ok(compute_ct_stop_wait(&host, VMID, &error), &error);
 }
 
-static void nothing_is_left_after_the_end(void **state)
+static void nothing_is_left_after_the_end(void **)
 {
-    (void)state;
     struct compute_ct_host host = probe();
     struct atl_arena arena = {0};
     compute_ct_clean(&host, VMID);

@@ -138,9 +138,8 @@ static void fill_input(const struct plan_case *one, struct compute_move_input *i
     input->no_quorum = has_target(one, "no-quorum");
 }
 
-static void plans_list_volumes_and_obstacles(void **state)
+static void plans_list_volumes_and_obstacles(void **)
 {
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         const struct plan_case *one = &cases[i];
@@ -207,9 +206,8 @@ static const char *check_processors(const Atoll__Qemu__V1__Processor *guest,
     return errors->count > 0 ? errors->items[0].text : "";
 }
 
-static void processors_are_compared_by_what_the_guest_has(void **state)
+static void processors_are_compared_by_what_the_guest_has(void **)
 {
-    (void)state;
     static const struct {
         const char *features, *vendor;
         uint32_t bits;
@@ -235,9 +233,8 @@ static void processors_are_compared_by_what_the_guest_has(void **state)
     }
 }
 
-static void a_feature_cannot_carry_an_option_of_qemu(void **state)
+static void a_feature_cannot_carry_an_option_of_qemu(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_int_equal(compute_processor_check(build_processor("sse4.1,lahf-lm", NULL, 0, &arena), NULL),
                      ATL_OK);
@@ -246,9 +243,8 @@ static void a_feature_cannot_carry_an_option_of_qemu(void **state)
     assert_int_equal(compute_processor_check(build_processor("", NULL, 0, &arena), NULL), ATL_E_INVALID);
 }
 
-static void a_moved_volume_has_its_new_name_everywhere(void **state)
+static void a_moved_volume_has_its_new_name_everywhere(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     static const char before[] = "scsi0: local:100/a.qcow2,discard=on\nunused0: local:100/b.raw\n"
@@ -272,9 +268,8 @@ static void a_moved_volume_has_its_new_name_everywhere(void **state)
  * Models both workers with events in any order and one file in the tree. A node may run the guest only if its
  * verdict names it as the owner.
  */
-static void the_tree_decides_once(void **state)
+static void the_tree_decides_once(void **)
 {
-    (void)state;
     assert_int_equal(compute_move_choose_owner(COMPUTE_FILE_LOCKED, false), COMPUTE_MOVE_OPEN);
     assert_int_equal(compute_move_choose_owner(COMPUTE_FILE_LOCKED, true), COMPUTE_MOVE_OPEN);
     assert_int_equal(compute_move_choose_owner(COMPUTE_FILE_FREE, false), COMPUTE_MOVE_SOURCE);
@@ -312,9 +307,8 @@ static void the_tree_decides_once(void **state)
 
 /* --- its domain --- */
 
-static void the_domain_has_the_paths_of_the_target(void **state)
+static void the_domain_has_the_paths_of_the_target(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     ATL_BUF_AT_EXIT struct atl_buf again = {0};
@@ -343,9 +337,8 @@ static void the_domain_has_the_paths_of_the_target(void **state)
     assert_int_equal(compute_move_xml("nonsense", NULL, 0, &arena, &out, NULL), ATL_E_INTERNAL);
 }
 
-static void a_saved_domain_gets_the_sockets_of_this_node(void **state)
+static void a_saved_domain_gets_the_sockets_of_this_node(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char xml[] = "<source file='/srv/qemu/100/a.raw'/><nvram>/run/a/qemu/100/efivars.fd</nvram>"
                               "<graphics socket='/run/a/qemu/100/vnc.sock'/>";
@@ -354,9 +347,8 @@ static void a_saved_domain_gets_the_sockets_of_this_node(void **state)
                         "<graphics socket='/run/b/qemu/100/vnc.sock'/>");
 }
 
-static void the_bases_of_linked_clones_are_removed(void **state)
+static void the_bases_of_linked_clones_are_removed(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char xml[] = "<disk><source file='a'/><backingStore type='file'><source file='b'/>"
                               "<backingStore type='file'><source file='c'/><backingStore/></backingStore>"
@@ -365,9 +357,8 @@ static void the_bases_of_linked_clones_are_removed(void **state)
                         "<disk><source file='a'/><target/></disk><disk><target/></disk>");
 }
 
-static void own_arguments_of_a_guest_stay(void **state)
+static void own_arguments_of_a_guest_stay(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     static const char xml[] = "<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>"
@@ -381,9 +372,8 @@ static void own_arguments_of_a_guest_stay(void **state)
 
 /* --- downtime and bandwidth --- */
 
-static void a_busy_guest_gets_more_downtime(void **state)
+static void a_busy_guest_gets_more_downtime(void **)
 {
-    (void)state;
     assert_int_equal(compute_move_downtime(100, 0), 100);
     assert_int_equal(compute_move_downtime(100, 8), 100);
     assert_int_equal(compute_move_downtime(100, 9), 200);
@@ -392,9 +382,8 @@ static void a_busy_guest_gets_more_downtime(void **state)
     assert_int_equal(compute_move_downtime(5000, 1000), 5000);
 }
 
-static void the_least_limit_holds(void **state)
+static void the_least_limit_holds(void **)
 {
-    (void)state;
     static const char datacenter[] =
         "keyboard: de\nbwlimit: clone=5,migration=2048,default=7\nmigration: secure\n";
     assert_int_equal(compute_move_limit(false, 0, 0, NULL), 0);
@@ -407,9 +396,8 @@ static void the_least_limit_holds(void **state)
 
 /* --- nodes --- */
 
-static void nodes_need_all_storages(void **state)
+static void nodes_need_all_storages(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char storages[] =
         "dir: local\n\tpath /srv\n\tcontent images\n\n"

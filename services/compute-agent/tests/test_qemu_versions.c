@@ -5,9 +5,8 @@
 #include "core/vm/disk_source.h"
 #include "core/vm/domxml.h"
 
-static void a_fix_counts_only_in_the_versions_that_have_it(void **state)
+static void a_fix_counts_only_in_the_versions_that_have_it(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {{NULL, "-----"},       {"unknown", "-----"}, {"7.2.22", "-----"},
                                            {"7.2.9999", "-----"}, {"8.2", "----b"},     {"10.0.6", "---eb"},
                                            {"10.0.7", "u--eb"},   {"10.0.10", "u-seb"}, {"10.0.11", "uqseb"},
@@ -22,9 +21,8 @@ static void a_fix_counts_only_in_the_versions_that_have_it(void **state)
     }
 }
 
-static void each_medium_gets_its_aio(void **state)
+static void each_medium_gets_its_aio(void **)
 {
-    (void)state;
     static const char *const expected[][4] = {
         /* QEMU 7.2 direct and cached, then the same for QEMU 10 */
         [COMPUTE_SPARSE_FILE] = {"threads", "threads", "io_uring", "io_uring"},
@@ -41,9 +39,8 @@ static void each_medium_gets_its_aio(void **state)
     }
 }
 
-static void a_mirror_gets_the_remedy_of_its_target(void **state)
+static void a_mirror_gets_the_remedy_of_its_target(void **)
 {
-    (void)state;
     struct compute_mirror_target target = {.format = "qcow2", .detects_zeroes = true};
     assert_int_equal(compute_qemu_choose_remedy(&target), COMPUTE_MIRROR_PLAIN);
     target.format = "raw";
@@ -63,9 +60,8 @@ static struct compute_guest read_guest(const char *text, const struct compute_ma
         .vmid = 100, .config = file.main->config, .machine = machine, .arena = arena};
 }
 
-static void a_domain_that_arrives_gets_the_settings_of_this_node(void **state)
+static void a_domain_that_arrives_gets_the_settings_of_this_node(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
     struct compute_volume volumes[] = {{.name = "scsi0", .path = "/a", .format = "qcow2"},

@@ -10,9 +10,8 @@
 
 #define OWN "local:100/vm-100-disk-0.qcow2"
 
-static void a_pair_goes_before_the_common_storage_and_the_origin(void **state)
+static void a_pair_goes_before_the_common_storage_and_the_origin(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const struct {
         const char *map, *storage, *target;
@@ -24,9 +23,8 @@ static void a_pair_goes_before_the_common_storage_and_the_origin(void **state)
     assert_int_equal(compute_restore_check_map("a:b,a:c", &arena, NULL), ATL_E_INVALID);
 }
 
-static void a_restore_passes_only_its_own_lock_and_that_of_a_move(void **state)
+static void a_restore_passes_only_its_own_lock_and_that_of_a_move(void **)
 {
-    (void)state;
     assert_true(compute_restore_passes_lock("migrate", NULL, true));
     assert_true(compute_restore_passes_lock("restore", "s:backup/x", false));
     assert_false(compute_restore_passes_lock("migrate", NULL, false));
@@ -56,9 +54,8 @@ static struct compute_file read_vm(const char *text, struct atl_arena *arena)
     return file;
 }
 
-static void only_private_volumes_of_a_vm_are_overwritten(void **state)
+static void only_private_volumes_of_a_vm_are_overwritten(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const rows[][2] = {
         {"scsi0: " OWN "\nscsi1: local:100/vm-100-disk-1.raw\n", "none"},
@@ -78,9 +75,8 @@ static void only_private_volumes_of_a_vm_are_overwritten(void **state)
     }
 }
 
-static void a_restore_continues_only_with_its_backup_and_its_volumes(void **state)
+static void a_restore_continues_only_with_its_backup_and_its_volumes(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct compute_restore_plan plan = plan_one_disk(&arena);
     struct compute_file file =
@@ -98,9 +94,8 @@ static void a_restore_continues_only_with_its_backup_and_its_volumes(void **stat
     assert_int_equal(compute_unfinished_drives_read(&file, plan.restore, &names, NULL), ATL_E_STATE);
 }
 
-static void a_half_written_disk_does_not_stay_attached(void **state)
+static void a_half_written_disk_does_not_stay_attached(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
     contents.config =
@@ -113,9 +108,8 @@ static void a_half_written_disk_does_not_stay_attached(void **state)
     assert_string_equal(plan.omitted, "scsi0");
 }
 
-static void a_backup_has_the_lines_that_proxmox_ve_would_write(void **state)
+static void a_backup_has_the_lines_that_proxmox_ve_would_write(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct compute_file file = read_vm("#zone\nname: a\nmemory: 64\ntags: \nmeta: ctime=1\n", &arena);
@@ -123,9 +117,8 @@ static void a_backup_has_the_lines_that_proxmox_ve_would_write(void **state)
     assert_string_equal(text.data, "#zone\nmemory: 64\nmeta: ctime=1\nname: a\n");
 }
 
-static void only_equal_private_volumes_of_a_container_are_reused(void **state)
+static void only_equal_private_volumes_of_a_container_are_reused(void **)
 {
-    (void)state;
 #define ROOT "rootfs: st:vm-100-disk-0,size=1G\n"
     static const char wanted[] = "rootfs: st:1\nmp0: st:0,mp=/a,backup=1\nmp1: st:1,mp=/b\n";
     static const char *const rows[][2] = {
@@ -158,7 +151,7 @@ static struct compute_ct_doc read_container(const char *text, struct atl_arena *
     return doc;
 }
 
-static void a_backup_marks_each_volume_that_it_includes(ATL_UNUSED void **state)
+static void a_backup_marks_each_volume_that_it_includes(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct compute_ct_doc doc = read_container(
@@ -169,7 +162,7 @@ static void a_backup_marks_each_volume_that_it_includes(ATL_UNUSED void **state)
     assert_false(doc.now->config->mp[0]->value->has_backup);
 }
 
-static void a_volume_that_the_backup_lacks_outlives_the_restore(ATL_UNUSED void **state)
+static void a_volume_that_the_backup_lacks_outlives_the_restore(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Lxc__V1__CreateRequest request = pb_lxc_create_request();
@@ -193,7 +186,7 @@ static void a_volume_that_the_backup_lacks_outlives_the_restore(ATL_UNUSED void 
 
 #define NIC "net0: name=eth0,bridge=vmbr0,hwaddr=02:00:00:00:00:0A,ip=192.0.2.7/24"
 
-static void an_address_counts_only_where_another_guest_would_answer_for_it(ATL_UNUSED void **state)
+static void an_address_counts_only_where_another_guest_would_answer_for_it(void **)
 {
     static const struct {
         const char *path, *text;
@@ -215,7 +208,7 @@ static void an_address_counts_only_where_another_guest_would_answer_for_it(ATL_U
     }
 }
 
-static void only_the_present_setting_is_disconnected(ATL_UNUSED void **state)
+static void only_the_present_setting_is_disconnected(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_string_equal(compute_nic_disconnect_in_text("#net1: a\nnet1: b\n[s]\nnet1: b\n", 1, &arena),

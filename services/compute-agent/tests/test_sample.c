@@ -3,9 +3,8 @@
 
 #include "core/vm/sample.h"
 
-static void counters_are_those_of_the_guest(void **state)
+static void counters_are_those_of_the_guest(void **)
 {
-    (void)state;
     static const struct compute_statistic list[] = {
         {"balloon.current", 2, NULL},  {"balloon.maximum", 4, NULL},   {"net.count", 2, NULL},
         {"net.0.name", 0, "tap100i0"}, {"net.0.rx.bytes", 1000, NULL}, {"net.0.tx.bytes", 10, NULL},
@@ -31,9 +30,8 @@ static void counters_are_those_of_the_guest(void **state)
     assert_string_equal(compute_sample_ballooninfo(&sample, &arena), "{\"actual\":2048,\"max_mem\":4096}");
 }
 
-static void a_pause_names_its_cause_and_disk(void **state)
+static void a_pause_names_its_cause_and_disk(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_sample sample = {.state = COMPUTE_PAUSED, .pause = {COMPUTE_PAUSE_NO_SPACE, "sdb"}};
     assert_string_equal(compute_sample_qmpstatus(&sample), "io-error");
@@ -44,9 +42,8 @@ static void a_pause_names_its_cause_and_disk(void **state)
     assert_string_equal(compute_sample_qmpstatus(&sample), "paused");
 }
 
-static void uptime_counts_on_the_boot_clock(void **state)
+static void uptime_counts_on_the_boot_clock(void **)
 {
-    (void)state;
     struct compute_sample sample = {0};
     assert_int_equal(compute_sample_uptime_s(&sample, 65000), 0);
     sample.process.started_ms = 5000;

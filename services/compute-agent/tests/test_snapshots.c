@@ -12,9 +12,8 @@ static struct compute_file parse(const char *text, struct atl_arena *arena)
     return file;
 }
 
-static void the_schedule_names_each_period_and_then_deletes_the_oldest(void **state)
+static void the_schedule_names_each_period_and_then_deletes_the_oldest(void **)
 {
-    (void)state;
     static const char *const expected[] = {"auto-hourly-2024022923", "auto-daily-20240229",
                                            "auto-daily-20240227", "auto-weekly-20240226",
                                            "auto-monthly-202402"};
@@ -38,9 +37,8 @@ static void the_schedule_names_each_period_and_then_deletes_the_oldest(void **st
     assert_string_equal(compute_schedule_next(&snapshots, leap_day + 1).name, "auto-hourly-2024030100");
 }
 
-static void a_rollback_swaps_attached_and_unused_disks(void **state)
+static void a_rollback_swaps_attached_and_unused_disks(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file file = parse("protection: 1\nscsi0: st:100/new.qcow2\nunused0: st:100/old.qcow2\n\n"
                                      "[one]\nscsi0: st:100/old.qcow2\nvmstate: st:100/state.raw\n",

@@ -29,9 +29,8 @@ static void check_ends(char capabilities, size_t header, size_t size_at, size_t 
     }
 }
 
-static void each_message_ends_a_record(void **state)
+static void each_message_ends_a_record(void **)
 {
-    (void)state;
     for (size_t piece = 1; piece < 400; piece++) {
         check_ends(0x0d, 6, 2, piece);
         check_ends(0x05, 18, 10, piece);

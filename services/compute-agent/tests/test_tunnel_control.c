@@ -9,9 +9,8 @@ static bool ends_at(const struct compute_control_times *times, atl_ns seconds)
            compute_control_check_times(times, seconds * ATL_SECOND, NULL) == ATL_E_DEADLINE;
 }
 
-static void each_wait_for_the_source_ends(void **state)
+static void each_wait_for_the_source_ends(void **)
 {
-    (void)state;
     assert_true(ends_at(&(struct compute_control_times){.heard_at = ATL_SECOND}, 301));
     assert_true(ends_at(&(struct compute_control_times){.is_connected = true}, 3600));
     assert_true(ends_at(&(struct compute_control_times){.is_connected = true, .has_quit = true}, 30));
@@ -22,9 +21,8 @@ static void each_wait_for_the_source_ends(void **state)
                         601));
 }
 
-static void a_stream_is_over_only_after_quiet_with_questions(void **state)
+static void a_stream_is_over_only_after_quiet_with_questions(void **)
 {
-    (void)state;
     assert_true(compute_control_is_stream_over(ATL_SECOND, ATL_SECOND, 11 * ATL_SECOND));
     assert_false(compute_control_is_stream_over(60 * ATL_SECOND, ATL_SECOND, 60 * ATL_SECOND));
     assert_false(compute_control_is_stream_over(ATL_SECOND, 55 * ATL_SECOND, 60 * ATL_SECOND));

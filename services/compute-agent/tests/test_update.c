@@ -175,9 +175,8 @@ static void run_step(const struct step *step)
         fail_msg("%s: freed is '%s', not '%s'", step->name, list.data, step->freed);
 }
 
-static void every_step_ends_as_written(void **state)
+static void every_step_ends_as_written(void **)
 {
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(steps); i++)
         run_step(&steps[i]);
 }
@@ -192,9 +191,8 @@ static enum atl_code change(const char *before, const struct compute_change *wha
     return compute_update(&file, what, &plan, &errors, err);
 }
 
-static void unknown_names_are_refused(void **state)
+static void unknown_names_are_refused(void **)
 {
-    (void)state;
     struct atl_error err = {0};
     assert_int_equal(change("", &(const struct compute_change){.vmid = 100, .remove = "colour"}, &err),
                      ATL_E_INVALID);
@@ -205,9 +203,8 @@ static void unknown_names_are_refused(void **state)
     assert_string_equal(err.field, "revert");
 }
 
-static void disks_of_a_protected_guest_stay(void **state)
+static void disks_of_a_protected_guest_stay(void **)
 {
-    (void)state;
     struct atl_error err = {0};
     const char *before = "protection: 1\nscsi0: local:100/a.raw\nunused0: local:100/b.raw\n";
     assert_int_equal(change(before, &(const struct compute_change){.vmid = 100, .remove = "scsi0"}, &err),
@@ -219,9 +216,8 @@ static void disks_of_a_protected_guest_stay(void **state)
                      ATL_OK);
 }
 
-static void setting_and_removing_one_name_contradict(void **state)
+static void setting_and_removing_one_name_contradict(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file set;
     struct atl_error err = {0};
@@ -231,9 +227,8 @@ static void setting_and_removing_one_name_contradict(void **state)
     assert_string_equal(err.field, "delete");
 }
 
-static void a_failed_hotplug_becomes_pending(void **state)
+static void a_failed_hotplug_becomes_pending(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file file;
     struct compute_file set;
@@ -252,7 +247,7 @@ static void a_failed_hotplug_becomes_pending(void **state)
     assert_true(compute_setting_given(file.pending->config, "net2"));
 }
 
-static void late_releases_of_processors_and_memory_are_recorded(void **state)
+static void late_releases_of_processors_and_memory_are_recorded(void **)
 {
     static const char text[] =
         "cores: 4\nhotplug: cpu,memory\nmemory: 1024\nnuma: 1\n\n[PENDING]\nmemory: 512\nvcpus: 2\n";
@@ -271,7 +266,6 @@ static void late_releases_of_processors_and_memory_are_recorded(void **state)
         {"<memory unit='KiB'>786432</memory><vcpu placement='static' current='3'>4</vcpu>", 2, "512", false,
          2},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct compute_file file;
@@ -310,9 +304,8 @@ static bool is_pending_on(const char *disk_type, const char *aio, const char *pa
     return compute_pending_any(&file);
 }
 
-static void a_block_device_has_other_defaults_than_a_file(void **state)
+static void a_block_device_has_other_defaults_than_a_file(void **)
 {
-    (void)state;
     assert_true(is_pending_on("block", "native", "scsiblock=1"));
     assert_true(is_pending_on("block", "native", "aio=threads"));
     assert_false(is_pending_on("block", "native", "aio=native"));

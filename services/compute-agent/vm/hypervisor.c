@@ -151,12 +151,11 @@ static void run_job(struct atl_pool_job *pool_job)
 
 /* --- the loop's side --- */
 
-static void on_wake(void *user, unsigned int events)
+static void on_wake(void *user, unsigned int)
 {
     struct compute_hypervisor *hypervisor = user;
     uint64_t counter = 0;
     char reason[ATL_TEXT_MAX];
-    (void)events;
     (void)!read(hypervisor->wake, &counter, sizeof counter); /* may be empty after an earlier wake-up */
     (void)pthread_mutex_lock(&hypervisor->mutex);
     struct sample_set *set = hypervisor->latest;

@@ -53,7 +53,7 @@ static void continue_request(struct refresh_op *refresh_op)
     refresh_op->then(request, refresh_op->input, refresh_op->qemu);
 }
 
-static void on_sample_overdue(ATL_UNUSED struct atl_request *request, ATL_UNUSED bool cancelled, void *user)
+static void on_sample_overdue(struct atl_request *, bool, void *user)
 {
     continue_request(user);
 }

@@ -26,9 +26,8 @@ struct compute_qmp_daemon {
 
 /* --- qemu-storage-daemon --- */
 
-static void on_daemon_ended(const struct atl_process_end *end, void *user)
+static void on_daemon_ended(const struct atl_process_end *, void *user)
 {
-    (void)end;
     ((struct compute_qmp_daemon *)user)->has_ended = true;
 }
 

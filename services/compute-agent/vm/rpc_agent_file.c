@@ -103,10 +103,9 @@ static enum atl_code run_write(struct compute_query *query, struct atl_error *er
     return code == ATL_OK ? closed : code;
 }
 
-static void reply_write(struct atl_request *request, const struct compute_query *query)
+static void reply_write(struct atl_request *request, const struct compute_query *)
 {
     const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    (void)query;
     atl_request_reply(request, &reply.base);
 }
 

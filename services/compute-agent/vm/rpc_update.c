@@ -358,8 +358,7 @@ static void on_volumes_found(void *user)
 
 static void check_and_change(void *user);
 
-static void on_cache_current(ATL_UNUSED struct atl_request *request, ATL_UNUSED const ProtobufCMessage *input,
-                             void *user)
+static void on_cache_current(struct atl_request *, const ProtobufCMessage *, void *user)
 {
     check_and_change(user);
 }

@@ -77,9 +77,8 @@ void compute_vm_kill_tpm(struct compute_vm_task *worker)
     (void)unlink(pid_path(worker));
 }
 
-static void on_swtpm_ended(const struct atl_process_end *end, void *user)
+static void on_swtpm_ended(const struct atl_process_end *, void *user)
 {
-    (void)end;
     *(bool *)user = true;
 }
 

@@ -98,7 +98,7 @@ bool compute_vm_wait_for_conversion(struct compute_vm_module *qemu, struct atl_r
 }
 
 /* The worker has written the file, and the caller's next read must find that in the cache. */
-static void send_reply(struct atl_request *request, const ProtobufCMessage *reply, ATL_UNUSED void *user)
+static void send_reply(struct atl_request *request, const ProtobufCMessage *reply, void *)
 {
     atl_request_reply(request, reply);
 }

@@ -55,11 +55,8 @@ static void remove_dead_mount(const char *folder)
         (void)rmdir(folder);
 }
 
-static int stop_at_file(const char *path, const struct stat *info, int type, struct FTW *place)
+static int stop_at_file(const char *, const struct stat *, int type, struct FTW *)
 {
-    (void)path;
-    (void)info;
-    (void)place;
     return type != FTW_D;
 }
 

@@ -18,12 +18,12 @@ struct fs_store {
 
 static const char *const programs[] = {"sh", "sed", "mv"};
 
-const char *fs_caller_program(pid_t thread, ATL_UNUSED struct atl_arena *arena)
+const char *fs_caller_program(pid_t thread, struct atl_arena *)
 {
     return programs[thread];
 }
 
-bool fs_caller_has_ended(ATL_UNUSED pid_t thread)
+bool fs_caller_has_ended(pid_t)
 {
     return false;
 }
@@ -33,7 +33,7 @@ bool fs_caller_is_same(pid_t thread, pid_t other)
     return thread == other;
 }
 
-int fs_store_check_writable(ATL_UNUSED struct fs_store *store)
+int fs_store_check_writable(struct fs_store *)
 {
     return 0;
 }
@@ -94,7 +94,7 @@ int fs_store_unlock(struct fs_store *store, const char *name)
     return set_lock(store, name, NULL);
 }
 
-int fs_store_read_status(struct fs_store *store, ATL_UNUSED struct fs_entry *file)
+int fs_store_read_status(struct fs_store *store, struct fs_entry *)
 {
     return store->error;
 }

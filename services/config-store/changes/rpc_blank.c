@@ -21,9 +21,8 @@ static bool list_as_blanked(struct config_edit *edit, const void *id)
 }
 
 static void blank_found(struct config_changes *changes, struct atl_request *request,
-                        const struct config_found_change *found, const void *input)
+                        const struct config_found_change *found, const void *)
 {
-    (void)input;
     config_edit_run(changes->config, request, list_as_blanked, found->stored->entry->id);
 }
 

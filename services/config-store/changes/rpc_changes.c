@@ -126,10 +126,9 @@ static void send_list(void *user)
     atl_request_reply(op->reader.request, &op->reply.base);
 }
 
-static void start_list(enum atl_code code, const struct atl_error *error, void *user)
+static void start_list(enum atl_code code, const struct atl_error *, void *user)
 {
     struct list_op *op = user;
-    (void)error;
     if (code != ATL_OK)
         atl_request_warn(op->reader.request,
                          "this node cannot reach the cluster, so newer changes may be missing");
@@ -205,11 +204,10 @@ static void end_find(void *user)
                       op->id);
 }
 
-static void start_find(enum atl_code code, const struct atl_error *error, void *user)
+static void start_find(enum atl_code code, const struct atl_error *, void *user)
 {
     struct find_op *op = user;
     (void)code; /* this node's copy still has all older entries */
-    (void)error;
     config_changes_scan(op->reader.changes, &op->scan);
 }
 
@@ -235,11 +233,9 @@ void config_changes_find(struct config_changes *changes, struct atl_request *req
     config_changes_when_current(changes, start_find, op);
 }
 
-static void send_found(struct config_changes *changes, struct atl_request *request,
-                       const struct config_found_change *found, const void *input)
+static void send_found(struct config_changes *, struct atl_request *request,
+                       const struct config_found_change *found, const void *)
 {
-    (void)changes;
-    (void)input;
     atl_request_reply(request, &found->stored->entry->base);
 }
 

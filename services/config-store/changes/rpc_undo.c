@@ -15,10 +15,9 @@ struct undo_op { /* lives as long as the request */
     struct atl_error refusal; /* from a later entry */
 };
 
-static void answer_undone(enum atl_code code, const struct atl_error *error, void *request)
+static void answer_undone(enum atl_code code, const struct atl_error *, void *request)
 {
     (void)code; /* the change is made; waiting only lets the caller's next request see it */
-    (void)error;
     config_reply_nothing(request);
 }
 

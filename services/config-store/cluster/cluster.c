@@ -172,9 +172,8 @@ static void on_change(const char *path, const struct config_file *file, void *us
 }
 
 /* The first node of a cluster copies its local corosync.conf into the tree. */
-static void on_first_conf(const struct config_store_result *result, void *user)
+static void on_first_conf(const struct config_store_result *result, void *)
 {
-    (void)user;
     if (result->code != ATL_OK && result->code != ATL_E_CONFLICT)
         atl_log(ATL_WARNING, "corosync-conf-not-stored", "%s", result->error.text);
 }
@@ -243,9 +242,8 @@ static void poll_etcd_vote(void *user)
             atl_etcd_call(cluster->channel, ATL_ETCD_RANGE, &range.base, ATL_SECOND, on_vote, cluster);
 }
 
-static void on_record(const struct config_store_result *result, void *user)
+static void on_record(const struct config_store_result *result, void *)
 {
-    (void)user;
     if (result->code != ATL_OK)
         atl_log(ATL_WARNING, "record-not-stored", "cannot store the directory record of this node: %s",
                 result->error.text);

@@ -68,10 +68,8 @@ void config_node_files_remove(const struct config_node_files *node_files, const 
         sync_folder_of(path);
 }
 
-static int wipe_one(const char *path, const struct stat *about, int type, struct FTW *at)
+static int wipe_one(const char *path, const struct stat *, int, struct FTW *at)
 {
-    (void)about;
-    (void)type;
     return at->level == 0 ? 0 : remove(path);
 }
 

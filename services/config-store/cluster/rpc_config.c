@@ -234,9 +234,8 @@ static void handle_restore(struct config_service *config, struct atl_request *re
 /* --- reading --- */
 
 static void handle_nodes(struct config_service *config, struct atl_request *request,
-                         const Atoll__Cluster__V1__ListConfigNodesRequest *in)
+                         const Atoll__Cluster__V1__ListConfigNodesRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct config_corosync conf = {.count = 0};
     if (config_cluster_conf(config->cluster, arena, &conf, NULL) != ATL_OK)
@@ -273,9 +272,8 @@ static Atoll__Cluster__V1__GetTotemReply *build_totem(const struct config_corosy
 }
 
 static void handle_totem(struct config_service *config, struct atl_request *request,
-                         const Atoll__Cluster__V1__GetTotemRequest *in)
+                         const Atoll__Cluster__V1__GetTotemRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct config_corosync conf = {.count = 0};
     if (config_cluster_conf(config->cluster, arena, &conf, NULL) != ATL_OK)
@@ -283,10 +281,9 @@ static void handle_totem(struct config_service *config, struct atl_request *requ
     atl_request_reply(request, &build_totem(&conf, arena)->base);
 }
 
-static void handle_api_version(struct config_service *config, struct atl_request *request,
-                               const Atoll__Cluster__V1__GetApiVersionRequest *in)
+static void handle_api_version(struct config_service *, struct atl_request *request,
+                               const Atoll__Cluster__V1__GetApiVersionRequest *)
 {
-    (void)config, (void)in;
     Atoll__Cluster__V1__GetApiVersionReply reply = pb_cluster_get_api_version_reply();
     pb_cluster_get_api_version_reply_set_version(&reply, API_VERSION);
     atl_request_reply(request, &reply.base);

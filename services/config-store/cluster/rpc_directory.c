@@ -158,9 +158,8 @@ static bool is_associate(const struct config_service *config, const char *node)
 }
 
 static enum atl_code handle_look(struct config_service *config, struct atl_request *request,
-                                 const Atoll__Store__V1__LookRequest *in, struct atl_error *err)
+                                 const Atoll__Store__V1__LookRequest *, struct atl_error *err)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_tree *tree = config_store_tree(config->store);
     const char *own = atl_arena_format(arena, ATL_DIRECTORY_PREFIX "%s", config->program->node);

@@ -214,9 +214,8 @@ void config_handle_remove_node(struct config_service *config, struct atl_request
 }
 
 enum atl_code config_handle_take_out(struct config_service *config, struct atl_request *request,
-                                     const Atoll__Cluster__V1__TakeOutRequest *in, struct atl_error *err)
+                                     const Atoll__Cluster__V1__TakeOutRequest *, struct atl_error *err)
 {
-    (void)in;
     const char *node = atl_request_principal(request)->node;
     if (node == NULL)
         return atl_fail(err, ATL_E_DENIED, NULL, "only other nodes of the cluster may call this method");

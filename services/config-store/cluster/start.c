@@ -197,9 +197,8 @@ static enum atl_code load_file(void *user, const struct config_backend_change *f
     return config_tree_load(&import_op->old, file->path, file->bytes, file->size, file->number, err);
 }
 
-static void load_request(void *user, const struct config_backend_request *request)
+static void load_request(void *, const struct config_backend_request *request)
 {
-    (void)user;
     (void)request; /* requests to the standalone node are never retried */
 }
 

@@ -51,9 +51,8 @@ static enum atl_code on_loaded_file(void *user, const struct config_backend_chan
     return config_tree_load(read_op->tree, file->path, file->bytes, file->size, file->number, err);
 }
 
-static void on_loaded_request(void *user, const struct config_backend_request *request)
+static void on_loaded_request(void *, const struct config_backend_request *request)
 {
-    (void)user;
     (void)request; /* old requests are not restored */
 }
 

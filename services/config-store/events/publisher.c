@@ -64,9 +64,8 @@ static void send_verdict(struct config_publisher *publisher, const struct atl_bu
                 "refused %" PRIu64 " event subscribers with an unknown key", publisher->refused);
 }
 
-static void on_zap_request(void *user, unsigned int ready)
+static void on_zap_request(void *user, unsigned int)
 {
-    (void)ready;
     struct config_publisher *publisher = user;
     ATL_BUF_AT_EXIT struct atl_buf request_id = {0};
     bool accepted = false;

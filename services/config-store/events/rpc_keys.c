@@ -24,9 +24,8 @@ struct config_event_keys *config_events_read_keys(struct config_service *config,
 }
 
 void config_events_handle_list_keys(struct config_events *events, struct atl_request *request,
-                                    const Atoll__Events__V1__ListKeysRequest *in)
+                                    const Atoll__Events__V1__ListKeysRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_event_keys *keys = config_events_read_keys(events->config, arena);
     Atoll__Events__V1__ListKeysReply reply = pb_events_list_keys_reply();

@@ -111,10 +111,8 @@ void config_events_fail_waiters(struct config_events *events)
     }
 }
 
-static void on_hold_end(struct atl_request *request, bool cancelled, void *user)
+static void on_hold_end(struct atl_request *, bool, void *user)
 {
-    (void)request;
-    (void)cancelled;
     answer_waiter(user, NULL, false);
 }
 

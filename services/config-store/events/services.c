@@ -62,9 +62,8 @@ Atoll__Events__V1__ListServicesReply config_events_own_services(const struct atl
 }
 
 void config_events_handle_list_services(struct config_events *events, struct atl_request *request,
-                                        const Atoll__Events__V1__ListServicesRequest *in)
+                                        const Atoll__Events__V1__ListServicesRequest *)
 {
-    (void)in;
     const Atoll__Events__V1__ListServicesReply reply =
         config_events_own_services(events->config->program, atl_request_arena(request));
     atl_request_reply(request, &reply.base);

@@ -10,10 +10,9 @@
 #include "identity/rpc_users.h"
 #include "tree/file_edit.h"
 
-static void handle_check_ticket(struct config_service *config, struct atl_request *request,
-                                const Atoll__Access__V1__CheckTicketRequest *in)
+static void handle_check_ticket(struct config_service *, struct atl_request *request,
+                                const Atoll__Access__V1__CheckTicketRequest *)
 {
-    (void)config, (void)in;
     config_reply_nothing(request);
 }
 
@@ -131,9 +130,8 @@ static Atoll__Access__V1__AclRow *rule_row(struct atl_arena *arena, const struct
 
 /* Lists all rules with Sys.Audit on /access, otherwise the rules that the caller may change. */
 static void handle_list_acl(struct config_service *config, struct atl_request *request,
-                            const Atoll__Access__V1__ListAclRequest *in)
+                            const Atoll__Access__V1__ListAclRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))

@@ -48,9 +48,8 @@ static Atoll__Access__V1__StoredFactors *read_factors(struct config_service *con
 }
 
 static void handle_list_all(struct config_service *config, struct atl_request *request,
-                            const Atoll__Access__V1__ListAllFactorsRequest *in)
+                            const Atoll__Access__V1__ListAllFactorsRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))

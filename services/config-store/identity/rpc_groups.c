@@ -20,9 +20,8 @@ static char *comment_of(const struct atl_group *group, struct atl_arena *arena)
 }
 
 void config_handle_list_groups(struct config_service *config, struct atl_request *request,
-                               const Atoll__Access__V1__ListGroupsRequest *in)
+                               const Atoll__Access__V1__ListGroupsRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))

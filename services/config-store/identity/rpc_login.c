@@ -186,9 +186,8 @@ void config_login_finish(const struct config_login *login)
     atl_request_reply(login->request, &reply.base);
 }
 
-static void on_hash_upgraded(const struct config_store_result *result, void *user)
+static void on_hash_upgraded(const struct config_store_result *result, void *)
 {
-    (void)user;
     if (result->code != ATL_OK)
         atl_log(ATL_WARNING, "hash-not-replaced", "%s", result->error.text);
 }

@@ -6,9 +6,8 @@
 #include "pure/access/logouts.h"
 #include "tree/file_edit.h"
 
-static bool end_session(struct config_edit *edit, const void *params)
+static bool end_session(struct config_edit *edit, const void *)
 {
-    (void)params;
     const struct atl_principal *principal = atl_request_principal(edit->request);
     size_t size = 0;
     const char *list = config_text_ahead(edit->config, ATL_LOGOUTS_FILE, &size);
@@ -26,9 +25,8 @@ static bool end_session(struct config_edit *edit, const void *params)
 }
 
 enum atl_code config_handle_logout(struct config_service *config, struct atl_request *request,
-                                   const Atoll__Access__V1__LogoutRequest *in, struct atl_error *err)
+                                   const Atoll__Access__V1__LogoutRequest *, struct atl_error *err)
 {
-    (void)in;
     if (atl_request_principal(request)->session == 0)
         return atl_fail(err, ATL_E_STATE, NULL, "no session to end: the request carries no ticket");
     config_edit_run(config, request, end_session, NULL);

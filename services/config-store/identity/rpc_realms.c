@@ -14,9 +14,8 @@
 /* --- showing --- */
 
 void config_handle_list_domains(struct config_service *config, struct atl_request *request,
-                                const Atoll__Access__V1__ListDomainsRequest *in)
+                                const Atoll__Access__V1__ListDomainsRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     (void)config_store_tree(config->store);
     const struct atl_objects realms = config_current_realms(config, arena);

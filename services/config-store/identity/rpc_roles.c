@@ -33,9 +33,8 @@ static struct atl_role *find_custom(struct atl_request *request, const struct at
 }
 
 void config_handle_list_roles(struct config_service *config, struct atl_request *request,
-                              const Atoll__Access__V1__ListRolesRequest *in)
+                              const Atoll__Access__V1__ListRolesRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))

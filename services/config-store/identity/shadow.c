@@ -164,7 +164,7 @@ static void begin_comparison(struct config_shadow *shadow)
         end_comparison(shadow, code == ATL_E_ABSENT ? NULL : error.text);
 }
 
-static void on_etc_change(void *user, ATL_UNUSED unsigned int events)
+static void on_etc_change(void *user, unsigned int)
 {
     struct config_shadow *shadow = user;
     alignas(struct inotify_event) char buffer[4096];

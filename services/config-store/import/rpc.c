@@ -131,23 +131,20 @@ static void handle_confirm(struct config_imports *imports, struct atl_request *r
 }
 
 static void handle_cancel(struct config_imports *imports, struct atl_request *request,
-                          const Atoll__Import__V1__StatusRequest *in)
+                          const Atoll__Import__V1__StatusRequest *)
 {
-    (void)in;
     start_task(imports, request, "pvecancel", pb_import_work());
 }
 
 static void handle_export(struct config_imports *imports, struct atl_request *request,
-                          const Atoll__Export__V1__ExportRequest *in)
+                          const Atoll__Export__V1__ExportRequest *)
 {
-    (void)in;
     start_task(imports, request, "pveexport", pb_import_work());
 }
 
 static void handle_status(struct config_imports *imports, struct atl_request *request,
-                          const Atoll__Import__V1__StatusRequest *in)
+                          const Atoll__Import__V1__StatusRequest *)
 {
-    (void)in;
     const struct config_holds holds =
         config_holds_read(config_store_tree(imports->config->store), atl_request_arena(request));
     const Atoll__Import__V1__Status status = config_holds_count(&holds);

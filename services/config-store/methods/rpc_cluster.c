@@ -19,9 +19,8 @@
 #include "view/view.h"
 
 static void handle_version(struct config_service *config, struct atl_request *request,
-                           const Atoll__Cluster__V1__GetVersionRequest *in)
+                           const Atoll__Cluster__V1__GetVersionRequest *)
 {
-    (void)in;
     Atoll__Cluster__V1__GetVersionReply reply = pb_cluster_get_version_reply();
     /* This is the version of the API: clients choose their parameters by it. */
     pb_cluster_get_version_reply_set_version(&reply, "9.0.0");
@@ -235,9 +234,8 @@ static Atoll__Cluster__V1__NodesRow *node_row(struct config_node_row *node, bool
 }
 
 static void handle_nodes(struct config_service *config, struct atl_request *request,
-                         const Atoll__Cluster__V1__ListNodesRequest *in)
+                         const Atoll__Cluster__V1__ListNodesRequest *)
 {
-    (void)in;
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
         return;
@@ -309,9 +307,8 @@ static void add_members(struct config_service *config, struct atl_arena *arena,
 }
 
 static void handle_status(struct config_service *config, struct atl_request *request,
-                          const Atoll__Cluster__V1__GetStatusRequest *in)
+                          const Atoll__Cluster__V1__GetStatusRequest *)
 {
-    (void)in;
     config_view_warn(config->view, request);
     struct atl_arena *arena = atl_request_arena(request);
     size_t count = 0;
@@ -351,9 +348,8 @@ static void handle_status(struct config_service *config, struct atl_request *req
 }
 
 static void handle_warnings(struct config_service *config, struct atl_request *request,
-                            const Atoll__Cluster__V1__ListWarningsRequest *in)
+                            const Atoll__Cluster__V1__ListWarningsRequest *)
 {
-    (void)in;
     atl_request_reply(request,
                       &config_warnings_collect(config_store_tree(config->store),
                                                config_view_status(config->view), atl_request_arena(request))
@@ -361,9 +357,8 @@ static void handle_warnings(struct config_service *config, struct atl_request *r
 }
 
 static void handle_tasks(struct config_service *config, struct atl_request *request,
-                         const Atoll__Cluster__V1__ListTasksRequest *in)
+                         const Atoll__Cluster__V1__ListTasksRequest *)
 {
-    (void)in;
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
         return;

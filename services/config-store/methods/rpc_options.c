@@ -86,9 +86,8 @@ static void warn_about_file(struct atl_request *request, const char *text, size_
 }
 
 static void handle_get(struct config_service *config, struct atl_request *request,
-                       const Atoll__Cluster__V1__GetOptionsRequest *in)
+                       const Atoll__Cluster__V1__GetOptionsRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     char digest[ATL_DIGEST_SIZE];
@@ -118,9 +117,8 @@ static void handle_get(struct config_service *config, struct atl_request *reques
 }
 
 static void handle_get_login(struct config_service *config, struct atl_request *request,
-                             const Atoll__Cluster__V1__GetOptionsRequest *in)
+                             const Atoll__Cluster__V1__GetOptionsRequest *)
 {
-    (void)in;
     size_t size = 0;
     const char *text = config_text_ahead(config, DATACENTER, &size);
     const Atoll__Cluster__V1__Datacenter *options =

@@ -221,9 +221,8 @@ static void on_patient_progress(void *user)
     answer_matching(watchers, TO_LAGGING);
 }
 
-static void note_news(const char *path, const struct config_file *file, void *user)
+static void note_news(const char *path, const struct config_file *, void *user)
 {
-    (void)file;
     struct config_watchers *watchers = user;
     watchers->has_news |= !atl_text_begins(path, ATL_HA_HEARTBEATS) && !atl_text_begins(path, ATL_HA_LRM);
 }

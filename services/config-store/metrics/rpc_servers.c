@@ -5,9 +5,8 @@
 #include "metrics/metrics.h"
 #include "tree/objects.h"
 
-static bool add_state(const struct atl_query *query, const char *id, void *message)
+static bool add_state(const struct atl_query *query, const char *, void *message)
 {
-    (void)id;
     const struct config_metrics *metrics = query->user;
     Atoll__Metrics__V1__ServersRow *row = message;
     row->has_disable = true;

@@ -51,12 +51,11 @@ struct catch_up_op { /* lives as long as the request */
     struct atl_revision from;
 };
 
-static void answer_catch_up(enum atl_code code, const struct atl_error *error, void *user)
+static void answer_catch_up(enum atl_code code, const struct atl_error *, void *user)
 {
     const struct catch_up_op *op = user;
     struct atl_arena *arena = atl_request_arena(op->request);
     Atoll__Store__V1__CatchUpReply reply = pb_store_catch_up_reply();
-    (void)error;
     reply.revision = atl_revision_new_message(arena, find_last_visible_change(op->config->store, op->from));
     pb_store_catch_up_reply_set_writable(&reply, code == ATL_OK);
     reply.node = atl_pb_borrow(list_members(op->config, arena));

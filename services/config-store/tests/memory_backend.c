@@ -3,29 +3,20 @@
 
 #include "memory_backend.h"
 
-static enum atl_code memory_open(const struct config_backend_options *options, void **ret_self,
-                                 struct atl_error *err)
+static enum atl_code memory_open(const struct config_backend_options *, void **ret_self, struct atl_error *)
 {
-    (void)options;
-    (void)err;
     *ret_self = atl_alloc0(1);
     return ATL_OK;
 }
 
-static enum atl_code memory_load(void *self, const struct config_backend_sink *sink, struct atl_error *err)
+static enum atl_code memory_load(void *, const struct config_backend_sink *sink, struct atl_error *)
 {
-    (void)self;
-    (void)err;
     sink->revision(sink->user, 1, 0);
     return ATL_OK;
 }
 
-static enum atl_code memory_commit(void *self, const struct config_backend_commit *commit,
-                                   struct atl_error *err)
+static enum atl_code memory_commit(void *, const struct config_backend_commit *, struct atl_error *)
 {
-    (void)self;
-    (void)commit;
-    (void)err;
     return ATL_OK;
 }
 

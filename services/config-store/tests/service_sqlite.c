@@ -5,9 +5,8 @@
 
 #include "atl_test.h"
 
-void service_backend_open(const char *ret_options[5])
+void service_backend_open(const char *[5])
 {
-    (void)ret_options;
 }
 
 void service_backend_check(const char *dir)

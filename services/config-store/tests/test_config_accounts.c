@@ -9,26 +9,23 @@
 
 static struct config_fixture fixture;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     config_fixture_init(&fixture);
     service_backend_open(fixture.backend);
     config_fixture_start(&fixture);
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_fixture_done(&fixture);
     service_backend_close();
     return 0;
 }
 
-static void users_are_added_up_to_the_limit_and_removed_past_it(void **state)
+static void users_are_added_up_to_the_limit_and_removed_past_it(void **)
 {
-    (void)state;
     struct atl_error err = {0};
     const struct atl_rpc *create = &atl_rpc_access_v1_Access_CreateUser;
     assert_atl_ok(config_accounts_fill(&fixture, 20000, &err), &err);

@@ -31,9 +31,8 @@ static void set_node_key(const char *node, const uint8_t *secret)
                           size);
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     static const char users[] = "user:admin@pve:1:0::::::\nacl:1:/:admin@pve:Administrator:\n";
     authorizer = atl_authorizer_new(NULL, NULL);
     atl_authorizer_set_time(authorizer, NOW);
@@ -43,9 +42,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_authorizer_free(&authorizer);
     atl_arena_done(&arena);
     return 0;
@@ -67,9 +65,8 @@ static enum atl_code admit(const uint8_t *assertion, size_t size)
                        &arena, &principal, &err);
 }
 
-static void assertions_of_a_removed_node_are_refused_even_if_accepted_before(void **state)
+static void assertions_of_a_removed_node_are_refused_even_if_accepted_before(void **)
 {
-    (void)state;
     size_t size = 0;
     size_t other_size = 0;
     const uint8_t *assertion = sign("n2", keys[1], &size);
@@ -85,9 +82,8 @@ static void assertions_of_a_removed_node_are_refused_even_if_accepted_before(voi
     assert_int_equal(admit(fresh, fresh_size), ATL_E_UNAUTHENTICATED);
 }
 
-static void a_node_cannot_sign_for_another_node(void **state)
+static void a_node_cannot_sign_for_another_node(void **)
 {
-    (void)state;
     size_t size = 0;
     const uint8_t *assertion = sign("n1", keys[1], &size);
     assert_int_equal(admit(assertion, size), ATL_E_UNAUTHENTICATED);
@@ -153,9 +149,8 @@ static enum atl_code call(struct caller caller, const struct atl_rpc *rpc)
     return guard.admit(guard.self, rpc, input, caller.assertion, caller.size, &scratch, &principal, &err);
 }
 
-static void a_cached_user_or_token_expires(void **state)
+static void a_cached_user_or_token_expires(void **)
 {
-    (void)state;
     set_users("user:a@pve:1:1010:\nuser:b@pve:1:0:\ntoken:b@pve!ci:1010:0:\nuser:root@pam:1:1010:\n");
     const struct caller callers[] = {log_in("root@pam", NULL), log_in("a@pve", NULL), log_in("b@pve", "ci")};
     for (int64_t now = 1008; now <= 1011; now++) {
@@ -166,9 +161,8 @@ static void a_cached_user_or_token_expires(void **state)
     }
 }
 
-static void tokens_in_one_cache_slot_keep_their_own_rights(void **state)
+static void tokens_in_one_cache_slot_keep_their_own_rights(void **)
 {
-    (void)state;
     set_users("token:root@pam!all:0:0:\n");
     const char *const audit[] = {"Sys.Audit", NULL};
     const struct atl_principal strong = {.user = "root@pam", .token = "all"};
@@ -180,9 +174,8 @@ static void tokens_in_one_cache_slot_keep_their_own_rights(void **state)
     }
 }
 
-static void a_new_stamp_or_a_disabled_root_ends_an_assertion(void **state)
+static void a_new_stamp_or_a_disabled_root_ends_an_assertion(void **)
 {
-    (void)state;
     const struct caller callers[] = {log_in("a@pve", NULL), log_in("b@pve", "ci"), log_in("root@pam", NULL)};
     for (size_t i = 0; i < ATL_COUNT(callers); i++) {
         set_users("user:a@pve:1:0:\nuser:b@pve:1:0:\ntoken:b@pve!ci:0:0:\n");
@@ -386,9 +379,8 @@ static size_t call_all(const struct kind *kind)
     return wrong;
 }
 
-static void every_role_calls_its_methods_and_no_others(void **state)
+static void every_role_calls_its_methods_and_no_others(void **)
 {
-    (void)state;
     size_t wrong = 0;
     for (size_t i = 0; atl_builtin_role_at(i) != NULL; i++) {
         const char *role = atl_builtin_role_at(i)->name;
@@ -410,9 +402,8 @@ static void every_role_calls_its_methods_and_no_others(void **state)
     assert_int_equal(wrong, 0);
 }
 
-static void callers_without_rights_reach_only_the_open_methods(void **state)
+static void callers_without_rights_reach_only_the_open_methods(void **)
 {
-    (void)state;
     set_users("user:plain@pve:1:0:\nuser:off@pve:0:0:\nuser:old@pve:1:999:\nuser:admin@pve:1:0:\n"
               "token:off@pve!full:0:0:\ntoken:old@pve!full:0:0:\ntoken:admin@pve!old:999:0:\n"
               "token:admin@pve!bare:0:1:\ntoken:root@pam!bare:0:1:\n"

@@ -189,17 +189,15 @@ static struct {
     unsigned int ends;
 } heard;
 
-static void on_change(const char *path, const struct config_file *file, void *user)
+static void on_change(const char *path, const struct config_file *file, void *)
 {
-    (void)user;
     size_t used = strlen(heard.text);
     (void)snprintf(heard.text + used, sizeof heard.text - used, "%s%s%s ", path, file != NULL ? "=" : "!",
                    file != NULL ? (const char *)file->bytes : "");
 }
 
-static void on_commit(void *user)
+static void on_commit(void *)
 {
-    (void)user;
     heard.ends++;
 }
 
@@ -222,9 +220,8 @@ static void listeners_are_notified_of_each_change(void)
     assert_int_equal(config_ring_at(ring, at + 3)->number, config_store_revision(store).number);
 }
 
-static void on_confirmed(enum atl_code code, const struct atl_error *error, void *user)
+static void on_confirmed(enum atl_code code, const struct atl_error *, void *user)
 {
-    (void)error;
     assert_int_equal(code, ATL_OK);
     *(bool *)user = true;
 }
@@ -262,31 +259,27 @@ static const struct test_case cases[] = {
     CASE(a_confirmed_read_is_as_of_now),
 };
 
-static int open_sqlite(void **state)
+static int open_sqlite(void **)
 {
-    (void)state;
     rig_open_sqlite(&rig);
     return 0;
 }
 
-static int open_etcd(void **state)
+static int open_etcd(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 1, false);
     return 0;
 }
 
-static int close_rig(void **state)
+static int close_rig(void **)
 {
-    (void)state;
     rig_close(&rig);
     return 0;
 }
 
 /* Each case begins with an empty tree. */
-static int open_store(void **state)
+static int open_store(void **)
 {
-    (void)state;
     store = rig_store(&rig);
     while (config_store_tree(store)->count > 0) {
         const struct config_op op = {.kind = CONFIG_DELETE, .path = config_store_tree(store)->files[0]->path};
@@ -295,9 +288,8 @@ static int open_store(void **state)
     return 0;
 }
 
-static int close_store(void **state)
+static int close_store(void **)
 {
-    (void)state;
     config_store_close(&store);
     return 0;
 }

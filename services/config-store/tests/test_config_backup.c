@@ -51,9 +51,8 @@ static const char *const now_files[] = {".state/directory/n1",
                                         "user.cfg",
                                         "broken"};
 
-static void a_restore_replaces_configuration_and_keeps_state(void **state)
+static void a_restore_replaces_configuration_and_keeps_state(void **)
 {
-    (void)state;
     struct config_tree saved = build_tree(3, saved_files, ATL_COUNT(saved_files));
     struct config_tree now = build_tree(7, now_files, ATL_COUNT(now_files));
     struct config_tree merged = {.epoch = 0};
@@ -71,9 +70,8 @@ static void a_restore_replaces_configuration_and_keeps_state(void **state)
     config_tree_done(&saved);
 }
 
-static void a_change_of_the_rest_is_seen(void **state)
+static void a_change_of_the_rest_is_seen(void **)
 {
-    (void)state;
     struct config_tree one = build_tree(7, now_files, ATL_COUNT(now_files));
     struct config_tree same = build_tree(7, now_files, ATL_COUNT(now_files));
     struct config_tree shorter = build_tree(7, now_files + 2, ATL_COUNT(now_files) - 2);
@@ -129,7 +127,7 @@ static void assert_has(const struct config_tree *tree, const char *path, const c
         fail_msg("%s lacks '%s':\n%s", path, part, config_tree_text(tree, path));
 }
 
-static void a_restore_keeps_every_key(ATL_UNUSED void **state)
+static void a_restore_keeps_every_key(void **)
 {
     TREE_AT_EXIT struct config_tree saved = TREE("priv/storage/a.enc", "old", "priv/storage/b.enc", "same");
     TREE_AT_EXIT struct config_tree now =
@@ -154,7 +152,7 @@ static enum atl_code edit(struct config_tree *tree, struct config_op op)
     return ATL_OK;
 }
 
-static void no_edit_removes_a_key(ATL_UNUSED void **state)
+static void no_edit_removes_a_key(void **)
 {
     TREE_AT_EXIT struct config_tree tree = TREE("priv/storage/a.enc", "A", "priv/storage/b.enc", "B",
                                                 "priv/storage/c.enc", "C", "priv/storage/keys/1.enc", "D");
@@ -185,7 +183,7 @@ static void no_edit_removes_a_key(ATL_UNUSED void **state)
         "priv/shadow.cfg", "ann:changed:\ncat:c:\nnew:n:\n", "priv/token.cfg", "ann@pve!kept new\n",         \
         "priv/tfa/ann@pve", "added"
 
-static void a_restore_revives_no_revoked_credential(ATL_UNUSED void **state)
+static void a_restore_revives_no_revoked_credential(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     TREE_AT_EXIT struct config_tree saved = TREE(SAVED_ACCOUNTS, CONFIG_ORIGIN_FILE, "here");
@@ -207,7 +205,7 @@ static void a_restore_revives_no_revoked_credential(ATL_UNUSED void **state)
     assert_null(config_tree_get(&merged, "priv/tfa/cat@pve"));
 }
 
-static void a_new_installation_gets_all_accounts(ATL_UNUSED void **state)
+static void a_new_installation_gets_all_accounts(void **)
 {
     TREE_AT_EXIT struct config_tree saved = TREE(SAVED_ACCOUNTS, CONFIG_ORIGIN_FILE, "here");
     TREE_AT_EXIT struct config_tree now = TREE(PRESENT_ACCOUNTS, CONFIG_ORIGIN_FILE, "there");
@@ -217,7 +215,7 @@ static void a_new_installation_gets_all_accounts(ATL_UNUSED void **state)
     assert_string_equal(got, wanted);
 }
 
-static void a_restore_migrates_an_older_backup_and_refuses_a_newer_one(ATL_UNUSED void **state)
+static void a_restore_migrates_an_older_backup_and_refuses_a_newer_one(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *present = atl_arena_format(&arena, "%d\n", ATL_STORED_FORMAT);
@@ -252,7 +250,7 @@ static enum atl_code join(const struct config_tree *own, struct config_tree *clu
     ("[OPTIONS]\nenable: 1\n[ALIASES]\nlan " address "\n[group web]\nIN ACCEPT -source lan\n")
 #define JOB(selection) "vzdump: nightly\n\tschedule daily\n\tstorage vault\n\t" selection "\n"
 
-static void a_guest_brings_its_firewall_storages_jobs_and_keys(ATL_UNUSED void **state)
+static void a_guest_brings_its_firewall_storages_jobs_and_keys(void **)
 {
     TREE_AT_EXIT struct config_tree own = TREE(
         GUEST, FILTERED, "firewall/cluster.fw", FIREWALL("10.0.0.0/8"), "storage.cfg",
@@ -291,7 +289,7 @@ static void a_guest_brings_its_firewall_storages_jobs_and_keys(ATL_UNUSED void *
     assert_string_equal(twice, once);
 }
 
-static void a_join_names_what_collides(ATL_UNUSED void **state)
+static void a_join_names_what_collides(void **)
 {
     static const char *const rows[][4] = {
         {"storage.cfg", LOCAL, "dir: local\n\tpath /other\n", "storage 'local' has other settings"},
@@ -311,9 +309,8 @@ static void a_join_names_what_collides(ATL_UNUSED void **state)
     }
 }
 
-static void names_stay_in_their_folder(void **state)
+static void names_stay_in_their_folder(void **)
 {
-    (void)state;
     assert_true(config_backup_name_valid("before-upgrade_2.db"));
     static const char *const bad[] = {
         "",        ".",   "..",

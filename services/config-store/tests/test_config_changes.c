@@ -17,9 +17,8 @@
 static struct atl_arena arena;
 static struct atl_error err;
 
-static int free_arena(void **state)
+static int free_arena(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -48,7 +47,7 @@ static const char *describe(struct config_entries entries)
     return text;
 }
 
-static void each_file_gives_the_differences_of_its_objects(void **state)
+static void each_file_gives_the_differences_of_its_objects(void **)
 {
     static const char *const cases[][4] = {
         {VM, "cores: 1\nonboot: 1\n", "cores = 2\nname: web\n",
@@ -103,16 +102,14 @@ static void each_file_gives_the_differences_of_its_objects(void **state)
         {".storage.cfg.swp", NULL, "x", ""},
         {"nodes/n1/.qemu-server/100.conf.bak", NULL, "x", ""},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const struct config_changed_file file = changed(cases[i][0], cases[i][1], cases[i][2]);
         assert_string_equal(describe(entries_of(&file, 1)), cases[i][3]);
     }
 }
 
-static void a_move_keeps_the_guest_and_a_removal_comes_last(void **state)
+static void a_move_keeps_the_guest_and_a_removal_comes_last(void **)
 {
-    (void)state;
     const struct config_changed_file move[] = {changed("nodes/n0/qemu-server/100.conf", NULL, "cores: 1\n"),
                                                changed(VM, "cores: 1\n", NULL)};
     assert_string_equal(describe(entries_of(move, 2)), "change guest/100 [node: n1 -> n0]");
@@ -122,7 +119,7 @@ static void a_move_keeps_the_guest_and_a_removal_comes_last(void **state)
                         "change guest/100 firewall/rules [-rule: IN DROP]; delete guest/100 [-node: n1]");
 }
 
-static void no_secret_reaches_an_entry(void **state)
+static void no_secret_reaches_an_entry(void **)
 {
     static const char *const cases[][2] = {
         {VM, "cipassword: hunter2\n"},
@@ -153,7 +150,6 @@ static void no_secret_reaches_an_entry(void **state)
         {"priv/storage/a.pw", "hunter2"},
         {"notes.txt", "hunter2"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         for (int is_removal = 0; is_removal < 2; is_removal++) {
             const struct config_changed_file file =
@@ -191,7 +187,7 @@ static const char *plan_of(const char *path, const char *before, const char *aft
     return text;
 }
 
-static void an_undo_is_one_call_or_a_reason(void **state)
+static void an_undo_is_one_call_or_a_reason(void **)
 {
 #define A "IN DROP # [id=r000000a]\n"
 #define B "OUT DROP # [id=r000000b]\n"
@@ -237,7 +233,6 @@ static void an_undo_is_one_call_or_a_reason(void **state)
         {RULES, "[RULES]\n" A B C, "[RULES]\n" A, NULL, "it has too many parts for one call"},
     };
     /* NOLINTEND(bugprone-suspicious-missing-comma) */
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
         assert_string_equal(plan_of(cases[i][0], cases[i][1], cases[i][2], cases[i][3]), cases[i][4]);
 }
@@ -255,9 +250,8 @@ static struct config_gaps gap_between(uint64_t from, uint64_t to, bool is_quiet)
     return gaps;
 }
 
-static void a_gap_shrinks_to_what_all_nodes_lack(void **state)
+static void a_gap_shrinks_to_what_all_nodes_lack(void **)
 {
-    (void)state;
     const struct config_gaps first = gap_between(10, 30, false);
     const struct config_gaps second = gap_between(20, 40, false);
     const struct config_gaps quiet = gap_between(5, 50, true);
@@ -286,13 +280,12 @@ static void a_gap_shrinks_to_what_all_nodes_lack(void **state)
     assert_int_equal(gaps.count, 0);
 }
 
-static void the_oldest_entries_go_at_the_bound(void **state)
+static void the_oldest_entries_go_at_the_bound(void **)
 {
     enum { BOUND = 1 << 20, ROWS = 2500, ROW_BYTES = 896, KEPT = 1024 };
     char folder[] = "/tmp/atoll-changes-XXXXXX";
     struct config_record_rows rows;
     struct stat status;
-    (void)state;
     assert_non_null(mkdtemp(folder));
     const char *path = atl_arena_format(&arena, "%s/changes.db", folder);
     struct config_record *record = config_record_new(path, BOUND);

@@ -49,9 +49,8 @@ static void write_helper(char *path, const char *script)
     assert_int_equal(close(fd), 0);
 }
 
-static void pam_is_called_through_the_helper(void **state)
+static void pam_is_called_through_the_helper(void **)
 {
-    (void)state;
     static const struct {
         const char *script;
         const char *password;
@@ -77,9 +76,8 @@ static void pam_is_called_through_the_helper(void **state)
     }
 }
 
-static void pam_changes_a_password_through_the_helper(void **state)
+static void pam_changes_a_password_through_the_helper(void **)
 {
-    (void)state;
     static const struct {
         const char *script;
         enum atl_code code;
@@ -102,9 +100,8 @@ static void pam_changes_a_password_through_the_helper(void **state)
     }
 }
 
-static void a_new_hash_matches_its_password_alone(void **state)
+static void a_new_hash_matches_its_password_alone(void **)
 {
-    (void)state;
     char hash[CONFIG_HASH_MAX];
     bool old = true;
     assert_int_equal(config_password_hash("correct horse", hash, NULL), ATL_OK);
@@ -117,9 +114,8 @@ static void a_new_hash_matches_its_password_alone(void **state)
     assert_false(config_password_matches("$argon2id$broken", "x", &old));
 }
 
-static void an_imported_crypt_hash_is_taken_and_replaced(void **state)
+static void an_imported_crypt_hash_is_taken_and_replaced(void **)
 {
-    (void)state;
     static const char *const settings[] = {"$5$saltsalt", "$6$saltsalt"};
     for (size_t i = 0; i < ATL_COUNT(settings); i++) {
         struct crypt_data data = {.input = {0}};
@@ -136,27 +132,24 @@ static void an_imported_crypt_hash_is_taken_and_replaced(void **state)
     }
 }
 
-static void an_unknown_user_fails_like_a_wrong_password(void **state)
+static void an_unknown_user_fails_like_a_wrong_password(void **)
 {
-    (void)state;
     const struct config_check check = {.user = "nobody@pve", .password = "x"};
     struct config_check_result result = run_check(&check);
     assert_int_equal(result.code, ATL_E_UNAUTHENTICATED);
     assert_string_equal(result.error.text, "authentication failure");
 }
 
-static void a_missing_pam_helper_is_a_clear_error(void **state)
+static void a_missing_pam_helper_is_a_clear_error(void **)
 {
-    (void)state;
     const struct config_check check = {.user = "root@pam", .password = "x", .pam = true};
     struct config_check_result result = run_check(&check);
     assert_int_equal(result.code, ATL_E_UNAVAILABLE);
     assert_non_null(strstr(result.error.text, "atoll-pam-helper"));
 }
 
-static void a_wrong_password_makes_no_new_hash(void **state)
+static void a_wrong_password_makes_no_new_hash(void **)
 {
-    (void)state;
     const struct config_check check = {
         .user = "a@pve", .password = "wrong", .hash = "$5$x$y", .hash_new = "new password"};
     struct config_check_result result = run_check(&check);
@@ -164,9 +157,8 @@ static void a_wrong_password_makes_no_new_hash(void **state)
     assert_string_equal(result.hash, "");
 }
 
-static void the_queue_has_an_end_and_freeing_drops_it(void **state)
+static void the_queue_has_an_end_and_freeing_drops_it(void **)
 {
-    (void)state;
     struct atl_loop *loop = atl_loop_new();
     struct config_checker *checker = config_checker_new(loop, "/nowhere");
     struct answer answer = {.count = 0};

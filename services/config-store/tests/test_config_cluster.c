@@ -7,9 +7,8 @@
 #define FINGERPRINT                                                                                          \
     "AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99"
 
-static void cluster_conf_is_read_as_it_was_written(void **state)
+static void cluster_conf_is_read_as_it_was_written(void **)
 {
-    (void)state;
     for (enum config_cluster_state i = CONFIG_MOVING; i < CONFIG_CLUSTER_STATES; i++) {
         struct config_cluster_conf conf = {.state = i,
                                            .cluster = "demo",
@@ -26,9 +25,8 @@ static void cluster_conf_is_read_as_it_was_written(void **state)
     }
 }
 
-static void half_a_cluster_conf_is_refused(void **state)
+static void half_a_cluster_conf_is_refused(void **)
 {
-    (void)state;
     static const char *const texts[] = {
         "",
         "state: member\n",
@@ -43,9 +41,8 @@ static void half_a_cluster_conf_is_refused(void **state)
     }
 }
 
-static void endpoints_are_the_voters_with_the_local_one_first(void **state)
+static void endpoints_are_the_voters_with_the_local_one_first(void **)
 {
-    (void)state;
     struct config_corosync conf = {.count = 4,
                                    .nodes = {{.name = "a", .id = 1, .votes = 1, .links = {"10.0.0.1"}},
                                              {.name = "b", .id = 2, .votes = 1, .links = {"fd00::2"}},
@@ -63,9 +60,8 @@ static void endpoints_are_the_voters_with_the_local_one_first(void **state)
     assert_string_equal(text.data, "10.0.0.4:2379,10.0.0.1:2379,[fd00::2]:2379,10.0.0.9:2379");
 }
 
-static void witness_conf_is_read_as_it_was_written(void **state)
+static void witness_conf_is_read_as_it_was_written(void **)
 {
-    (void)state;
     struct config_witness_conf conf = {.cluster = "demo",
                                        .address = "10.0.0.9",
                                        .generation = 3,
@@ -96,9 +92,8 @@ static void witness_conf_is_read_as_it_was_written(void **state)
     assert_string_equal(read.token_id, "");
 }
 
-static void half_a_witness_conf_is_refused(void **state)
+static void half_a_witness_conf_is_refused(void **)
 {
-    (void)state;
     static const char *const texts[] = {
         "",
         "cluster: a\naddress: 10.0.0.9\ngeneration: 1\nphase: drop\n",
@@ -118,9 +113,8 @@ static void half_a_witness_conf_is_refused(void **state)
     }
 }
 
-static void unreachable_addresses_are_refused(void **state)
+static void unreachable_addresses_are_refused(void **)
 {
-    (void)state;
     assert_true(config_address_valid("10.77.0.1"));
     assert_true(config_address_valid("fd00::1"));
     assert_false(config_address_valid("127.0.0.1"));
@@ -129,9 +123,8 @@ static void unreachable_addresses_are_refused(void **state)
     assert_false(config_address_valid(""));
 }
 
-static void etcd_starts_new_or_with_the_given_members(void **state)
+static void etcd_starts_new_or_with_the_given_members(void **)
 {
-    (void)state;
     struct config_etcd_local local = {
         .dir = "/var/x", .node = "n2", .address = "10.0.0.2", .cluster = "demo"};
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
@@ -153,9 +146,8 @@ static void etcd_starts_new_or_with_the_given_members(void **state)
     assert_null(strstr(text.data, "http://"));
 }
 
-static void a_join_token_is_one_word(void **state)
+static void a_join_token_is_one_word(void **)
 {
-    (void)state;
     static const char token_text[] =
         "[fd00::1]:8006/" FINGERPRINT "/0011aabb.00112233445566778899aabbccddeeff";
     struct config_join_token token;
@@ -168,9 +160,8 @@ static void a_join_token_is_one_word(void **state)
     assert_string_equal(text.data, token_text);
 }
 
-static void an_invalid_join_token_is_refused(void **state)
+static void an_invalid_join_token_is_refused(void **)
 {
-    (void)state;
     static const char *const words[] = {
         "",
         "/",
@@ -191,9 +182,8 @@ static void an_invalid_join_token_is_refused(void **state)
     }
 }
 
-static void nodes_come_and_go_with_their_membership(void **state)
+static void nodes_come_and_go_with_their_membership(void **)
 {
-    (void)state;
     struct config_status *status = config_status_new();
     size_t count = 0;
     config_status_node(status, "n2");

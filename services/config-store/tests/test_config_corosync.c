@@ -8,9 +8,8 @@
 static struct atl_arena arena;
 static struct atl_error err;
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -29,9 +28,8 @@ static enum atl_code add_node(struct config_corosync *conf, const char *name, co
     return config_corosync_add(conf, &node, &err);
 }
 
-static void written_and_read_again_it_is_the_same(void **state)
+static void written_and_read_again_it_is_the_same(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     struct config_corosync again;
     const struct config_corosync_local local = {.dir = "/var/lib/x/corosync", .user = "atoll-config"};
@@ -52,9 +50,8 @@ static void written_and_read_again_it_is_the_same(void **state)
     assert_null(strstr(text.data, "link_mode"));
 }
 
-static void the_file_of_the_tree_names_no_folder(void **state)
+static void the_file_of_the_tree_names_no_folder(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
     config_corosync_write(&conf, &(const struct config_corosync_local){0}, &text);
@@ -62,9 +59,8 @@ static void the_file_of_the_tree_names_no_folder(void **state)
     assert_null(strstr(text.data, "uidgid"));
 }
 
-static void two_links_are_both_used(void **state)
+static void two_links_are_both_used(void **)
 {
-    (void)state;
     struct config_corosync conf = {.cluster = "lab"};
     const struct config_corosync_node node = {.name = "n1", .links = {"10.0.0.1", "10.1.0.1"}, .votes = 1};
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
@@ -76,9 +72,8 @@ static void two_links_are_both_used(void **state)
     assert_string_equal(err.field, "link1");
 }
 
-static void a_duplicate_name_id_or_address_is_refused(void **state)
+static void a_duplicate_name_id_or_address_is_refused(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     const struct config_corosync_node same_id = {.name = "n2", .id = 1, .links = {"10.0.0.2"}, .votes = 1};
     assert_int_equal(add_node(&conf, "n1", "10.0.0.2"), ATL_E_EXISTS);
@@ -91,9 +86,8 @@ static void a_duplicate_name_id_or_address_is_refused(void **state)
     assert_int_equal(conf.version, 1);
 }
 
-static void seven_vote_and_a_vote_that_is_free_is_given_on(void **state)
+static void seven_vote_and_a_vote_that_is_free_is_given_on(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     static const char *const names[] = {"n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"};
     static const char *const addresses[] = {"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5",
@@ -112,17 +106,15 @@ static void seven_vote_and_a_vote_that_is_free_is_given_on(void **state)
     assert_int_equal(conf.version, 12);
 }
 
-static void the_last_node_stays(void **state)
+static void the_last_node_stays(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     assert_int_equal(config_corosync_remove(&conf, "n7", &err), ATL_E_ABSENT);
     assert_int_equal(config_corosync_remove(&conf, "n1", &err), ATL_E_STATE);
 }
 
-static void invalid_text_is_refused_with_its_line(void **state)
+static void invalid_text_is_refused_with_its_line(void **)
 {
-    (void)state;
     static const char *const bad[] = {
         "totem {\n",
         "}\n",
@@ -138,9 +130,8 @@ static void invalid_text_is_refused_with_its_line(void **state)
     }
 }
 
-static void a_witness_is_for_an_even_number_of_equal_nodes(void **state)
+static void a_witness_is_for_an_even_number_of_equal_nodes(void **)
 {
-    (void)state;
     static const char *const names[] = {"n2", "n3", "n4", "n5", "n6", "n7", "n8"};
     static const char *const addresses[] = {"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5",
                                             "10.0.0.6", "10.0.0.7", "10.0.0.8"};
@@ -157,9 +148,8 @@ static void a_witness_is_for_an_even_number_of_equal_nodes(void **state)
     assert_false(config_corosync_fits_witness(&pair));
 }
 
-static void a_witness_comes_and_goes_with_the_version(void **state)
+static void a_witness_comes_and_goes_with_the_version(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
     config_corosync_set_witness(&conf, "10.0.0.9");
@@ -181,9 +171,8 @@ static uint32_t detection_ms(const struct config_corosync *conf)
     return token + token * 12 / 10;
 }
 
-static void detection_is_as_documented(void **state)
+static void detection_is_as_documented(void **)
 {
-    (void)state;
     struct config_corosync conf = one_node_conf();
     assert_int_equal(detection_ms(&conf), 2200);
     assert_int_equal(add_node(&conf, "n2", "10.0.0.2"), ATL_OK);

@@ -44,7 +44,7 @@ static void check_change(const struct change *change)
         fail_msg("'%s' is not in '%s'", change->after, err.text);
 }
 
-static void options_are_set_and_taken_away(void **state)
+static void options_are_set_and_taken_away(void **)
 {
     static const struct change changes[] = {
         {"",
@@ -72,12 +72,11 @@ static void options_are_set_and_taken_away(void **state)
          ATL_OK,
          "fencing: both\nnotify: fencing=never,target-fencing=x\n"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(changes); i++)
         check_change(&changes[i]);
 }
 
-static void lines_of_others_survive(void **state)
+static void lines_of_others_survive(void **)
 {
     static const struct change changes[] = {
         {"colour: red\nkeyboard: de\n",
@@ -90,12 +89,11 @@ static void lines_of_others_survive(void **state)
         {"ha: colour=red\nlanguage: de\n", {{"delete", "ha"}}, ATL_OK, "language: de\n"},
         {"colour: red\nlanguage: de\n", {{"delete", "colour"}}, ATL_OK, "language: de\n"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(changes); i++)
         check_change(&changes[i]);
 }
 
-static void invalid_options_are_refused(void **state)
+static void invalid_options_are_refused(void **)
 {
     static const struct change changes[] = {
         {"", {{"delete", "colour"}}, ATL_E_INVALID, "unknown option 'colour'"},
@@ -109,29 +107,26 @@ static void invalid_options_are_refused(void **state)
          ATL_E_CONFLICT,
          "changed"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(changes); i++)
         check_change(&changes[i]);
 }
 
-static void a_change_of_nothing_is_a_fixed_point(void **state)
+static void a_change_of_nothing_is_a_fixed_point(void **)
 {
     static const char text[] = "#notes\nbwlimit: default=7,migration=0\nconsole: html5\n"
                                "crs: ha=static\nemail_from: a@b.example\nha: shutdown_policy=freeze\n"
                                "mac_prefix: BC:24:11\nnext-id: upper=500\ncolour: red\n";
     const struct change change = {text, {{NULL, NULL}}, ATL_OK, text};
-    (void)state;
     check_change(&change);
 }
 
-static void every_user_sees_the_public_options(void **state)
+static void every_user_sees_the_public_options(void **)
 {
     static const char text[] = "console: html5\nha: shutdown_policy=freeze\nhttp_proxy: http://proxy\n"
                                "tag-style: shape=full\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_buf out ATL_BUF_AT_EXIT = {0};
     Atoll__Cluster__V1__Datacenter *options = config_datacenter_read(text, strlen(text), &arena);
-    (void)state;
     Atoll__Cluster__V1__GetOptionsReply reply = ATOLL__CLUSTER__V1__GET_OPTIONS_REPLY__INIT;
     reply.options = options;
     reply.objects = config_datacenter_objects(options, &arena);

@@ -16,9 +16,8 @@ static struct config_fixture f;
 static struct atl_error err;
 static char address[32];
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     (void)snprintf(address, sizeof address, "127.78.%d.%d", (int)getpid() / 250 % 250,
                    1 + (int)getpid() % 250);
     config_fixture_init(&f);
@@ -26,9 +25,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     int status = config_fixture_stop(&f, SIGTERM);
     config_fixture_done(&f);
     return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;
@@ -79,9 +77,8 @@ static enum atl_code announce(struct atl_bus *from, uint8_t *key, size_t size, b
     return code;
 }
 
-static void a_key_is_stored_under_the_name_of_its_folder(void **state)
+static void a_key_is_stored_under_the_name_of_its_folder(void **)
 {
-    (void)state;
     uint8_t first[ATL_BUS_KEY_SIZE] = {1};
     uint8_t second[ATL_BUS_KEY_SIZE] = {2};
     bool unchanged = true;
@@ -165,9 +162,8 @@ static void step_until_any_key(const struct atl_directory *directory, const char
     assert_non_null(atl_directory_key(directory, service, "pve1"));
 }
 
-static void services_announce_themselves_and_learn_of_each_other(void **state)
+static void services_announce_themselves_and_learn_of_each_other(void **)
 {
-    (void)state;
     struct follow_op compute = follow(f.compute, "compute-agent", false);
     struct follow_op storage = follow(f.storage, "storage-agent", false);
     write_record("pve1", false); /* the node joins a cluster */
@@ -185,9 +181,8 @@ static void services_announce_themselves_and_learn_of_each_other(void **state)
 }
 
 /* config-store also answers services of other nodes over TCP, and identifies them by their key. */
-static void config_store_serves_other_nodes(void **state)
+static void config_store_serves_other_nodes(void **)
 {
-    (void)state;
     struct follow_op near = follow(f.compute, "compute-agent", false);
     write_record("pve1", false);
     step_until_key(near.directory, "compute-agent", atl_bus_public_key(f.compute));
@@ -222,9 +217,8 @@ static void config_store_serves_other_nodes(void **state)
     unfollow(&near, &f.compute);
 }
 
-static void the_copy_on_disk_counts_until_the_tree_is_read(void **state)
+static void the_copy_on_disk_counts_until_the_tree_is_read(void **)
 {
-    (void)state;
     ATL_FREE_AT_EXIT char *copy = atl_format("%s/compute-agent.directory", f.dir);
     struct atl_directory *before = atl_directory_new();
     atl_directory_persist(before, copy);

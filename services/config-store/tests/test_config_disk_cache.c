@@ -13,26 +13,21 @@ static struct rig rig;
 static struct atl_error err;
 static char dir[40];
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 1, false);
     (void)atl_copy(dir, sizeof dir, "/tmp/atl-copy-XXXXXX");
     assert_non_null(mkdtemp(dir));
     return 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int type, struct FTW *walk)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status;
-    (void)type;
-    (void)walk;
     return remove(path);
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     rig_close(&rig);
     return nftw(dir, remove_one, 4, FTW_DEPTH | FTW_PHYS);
 }
@@ -59,9 +54,8 @@ static void step_for(atl_ns time)
 
 static char heard[256];
 
-static void on_change(const char *path, const struct config_file *file, void *user)
+static void on_change(const char *path, const struct config_file *file, void *)
 {
-    (void)user;
     size_t used = strlen(heard);
     (void)snprintf(heard + used, sizeof heard - used, "%s%s%s ", path, file != NULL ? "=" : "!",
                    file != NULL ? (const char *)file->bytes : "");
@@ -77,9 +71,8 @@ static void create_cache(void)
     config_store_close(&store);
 }
 
-static void without_etcd_the_copy_is_read_and_nothing_is_written(void **state)
+static void without_etcd_the_copy_is_read_and_nothing_is_written(void **)
 {
-    (void)state;
     create_cache();
     char path[64];
     struct stat status;
@@ -112,9 +105,8 @@ static void without_etcd_the_copy_is_read_and_nothing_is_written(void **state)
     etcd_fixture_start(rig.etcd, 0);
 }
 
-static void the_live_tree_replaces_the_disk_cache(void **state)
+static void the_live_tree_replaces_the_disk_cache(void **)
 {
-    (void)state;
     create_cache();
     struct config_store *other = rig_store(&rig); /* another node, without a disk cache */
     assert_int_equal(rig_put(&rig, other, "a", "2").code, ATL_OK);
@@ -143,9 +135,8 @@ static void the_live_tree_replaces_the_disk_cache(void **state)
     config_store_close(&store);
 }
 
-static void a_copy_of_another_tree_makes_watchers_list_again(void **state)
+static void a_copy_of_another_tree_makes_watchers_list_again(void **)
 {
-    (void)state;
     create_cache();
     static const struct rig_file files[] = {{"a", "1"}, {"new", "x"}};
     uint64_t epoch = 0;
@@ -175,9 +166,8 @@ static void on_compacted(const struct atl_etcd_answer *answer, void *user)
     *(bool *)user = true;
 }
 
-static void a_copy_older_than_the_history_is_brought_up_to_date(void **state)
+static void a_copy_older_than_the_history_is_brought_up_to_date(void **)
 {
-    (void)state;
     create_cache();
     struct config_store *other = rig_store(&rig);
     assert_int_equal(rig_put(&rig, other, "a", "2").code, ATL_OK);
@@ -199,9 +189,8 @@ static void a_copy_older_than_the_history_is_brought_up_to_date(void **state)
     config_store_close(&store);
 }
 
-static void a_copy_ahead_of_etcd_is_not_believed(void **state)
+static void a_copy_ahead_of_etcd_is_not_believed(void **)
 {
-    (void)state;
     create_cache();
     struct config_store *store = open_store();
     struct atl_revision now = config_store_revision(store);
@@ -226,9 +215,8 @@ static void a_copy_ahead_of_etcd_is_not_believed(void **state)
     config_store_close(&store);
 }
 
-static void a_broken_copy_is_recreated(void **state)
+static void a_broken_copy_is_recreated(void **)
 {
-    (void)state;
     create_cache();
     char path[64];
     (void)snprintf(path, sizeof path, "%s/last.db", dir);
@@ -249,9 +237,8 @@ static void a_broken_copy_is_recreated(void **state)
 /*
  * Copies the files of a running store, as a kill would leave them. The thread must have written all changes.
  */
-static void the_copy_follows_while_the_store_runs(void **state)
+static void the_copy_follows_while_the_store_runs(void **)
 {
-    (void)state;
     struct config_store *store = open_store();
     for (int i = 0; i < 100; i++) {
         char text[8];

@@ -26,9 +26,8 @@ static struct atl_error err;
 static size_t in_flight;
 static size_t done;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     static const char *const names[NODES] = {"pve1", "pve2"};
     const char *backend[CONFIG_FIXTURE_OPTIONS] = {NULL};
     service_backend_open(backend);
@@ -53,9 +52,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     int bad = 0;
     for (size_t i = 0; i < NODES; i++) {
         int status = config_fixture_stop(&nodes[i].f, SIGTERM);
@@ -180,9 +178,8 @@ static unsigned int count_in(const char *text, const char *what)
     return count;
 }
 
-static void everything_changed_on_both_nodes_is_there(void **state)
+static void everything_changed_on_both_nodes_is_there(void **)
 {
-    (void)state;
     static char shared[] = "shared";
     struct config_fixture *f = &nodes[0].f;
     Atoll__Pool__V1__CreatePoolRequest pool = ATOLL__POOL__V1__CREATE_POOL_REQUEST__INIT;
@@ -284,9 +281,8 @@ static void on_locked(const struct atl_reply *reply, void *user)
     call_lock_method(locker, &atl_rpc_store_v1_Store_RenewLock, on_renewed);
 }
 
-static void a_lock_passes_from_holder_to_holder(void **state)
+static void a_lock_passes_from_holder_to_holder(void **)
 {
-    (void)state;
     struct locker lockers[NODES][LOCKERS];
     done = 0;
     for (size_t i = 0; i < NODES; i++)

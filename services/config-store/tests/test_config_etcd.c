@@ -11,23 +11,20 @@
 static struct rig rig;
 static struct atl_error err;
 
-static int one_member(void **state)
+static int one_member(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 1, false);
     return 0;
 }
 
-static int three_members(void **state)
+static int three_members(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 3, true);
     return 0;
 }
 
-static int close_rig(void **state)
+static int close_rig(void **)
 {
-    (void)state;
     rig_close(&rig);
     return 0;
 }
@@ -51,9 +48,8 @@ static void race(struct config_store *a, struct config_store *b, const struct co
     codes[1] = answers[1].result.code;
 }
 
-static void one_of_two_nodes_wins(void **state)
+static void one_of_two_nodes_wins(void **)
 {
-    (void)state;
     struct config_store *a = rig_store(&rig);
     struct config_store *b = rig_store(&rig);
     assert_int_equal(rig_put(&rig, a, "user.cfg", "first").code, ATL_OK);
@@ -86,9 +82,8 @@ static void one_of_two_nodes_wins(void **state)
     config_store_close(&b);
 }
 
-static void a_renewal_that_has_seen_more_than_the_copy_is_for_another_node(void **state)
+static void a_renewal_that_has_seen_more_than_the_copy_is_for_another_node(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     const char *path = ATL_HA_HEARTBEAT "n1";
     assert_int_equal(rig_put(&rig, store, path, "1").code, ATL_OK);
@@ -117,9 +112,8 @@ static void a_renewal_that_has_seen_more_than_the_copy_is_for_another_node(void 
     config_store_close(&store);
 }
 
-static void a_request_is_done_once_by_all_nodes_together(void **state)
+static void a_request_is_done_once_by_all_nodes_together(void **)
 {
-    (void)state;
     struct config_store *a = rig_store(&rig);
     struct config_store *b = rig_store(&rig);
     const uint8_t id[CONFIG_REQUEST_ID_SIZE] = {5};
@@ -138,16 +132,14 @@ static void a_request_is_done_once_by_all_nodes_together(void **state)
     config_store_close(&b);
 }
 
-static void on_confirmed(enum atl_code code, const struct atl_error *error, void *user)
+static void on_confirmed(enum atl_code code, const struct atl_error *, void *user)
 {
-    (void)error;
     assert_int_equal(code, ATL_OK);
     *(bool *)user = true;
 }
 
-static void a_confirmed_read_sees_the_acknowledged_write_of_another_node(void **state)
+static void a_confirmed_read_sees_the_acknowledged_write_of_another_node(void **)
 {
-    (void)state;
     struct config_store *a = rig_store(&rig);
     struct config_store *b = rig_store(&rig);
     for (int i = 0; i < 50; i++) {
@@ -273,9 +265,8 @@ static void a_forged_file_is_rejected(struct config_store *store, struct atl_are
     assert_int_equal(rig_put(&rig, store, "priv/written", "again").code, ATL_OK);
 }
 
-static void private_files_are_encrypted_in_etcd(void **state)
+static void private_files_are_encrypted_in_etcd(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     char dir[] = "/tmp/atl-key-XXXXXX";
     uint64_t epoch = 0;
@@ -307,9 +298,8 @@ static void private_files_are_encrypted_in_etcd(void **state)
     rig.shared.seal_key = NULL;
 }
 
-static void history_is_compacted_automatically(void **state)
+static void history_is_compacted_automatically(void **)
 {
-    (void)state;
     rig.shared.compact_every = 100 * ATL_MS;
     struct config_store *store = rig_store(&rig);
     struct config_store_result first = rig_put(&rig, store, "a", "1");
@@ -330,17 +320,15 @@ static void history_is_compacted_automatically(void **state)
 
 static char heard[256];
 
-static void on_change(const char *path, const struct config_file *file, void *user)
+static void on_change(const char *path, const struct config_file *file, void *)
 {
-    (void)user;
     size_t used = strlen(heard);
     (void)snprintf(heard + used, sizeof heard - used, "%s%s ", path, file != NULL ? "" : "!");
 }
 
 /* A node's loop is paused while etcd restarts and compacts changes that the node has not seen. */
-static void a_node_behind_a_compaction_hears_of_the_difference(void **state)
+static void a_node_behind_a_compaction_hears_of_the_difference(void **)
 {
-    (void)state;
     struct config_store *here = rig_store(&rig);
     assert_int_equal(rig_put(&rig, here, "stays", "1").code, ATL_OK);
     assert_int_equal(rig_put(&rig, here, "goes", "1").code, ATL_OK);
@@ -382,9 +370,8 @@ static void a_node_behind_a_compaction_hears_of_the_difference(void **state)
     atl_loop_free(other_loop);
 }
 
-static void another_tree_replaces_the_first(void **state)
+static void another_tree_replaces_the_first(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     assert_int_equal(rig_put(&rig, store, "old", "x").code, ATL_OK);
     struct atl_revision before = config_store_revision(store);
@@ -438,9 +425,8 @@ static size_t check_storm(struct config_store *store)
 }
 
 /* Kills the leader during writes, and checks that every answer was true. */
-static void the_leader_dies_in_a_storm_of_writes(void **state)
+static void the_leader_dies_in_a_storm_of_writes(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     size_t leader = etcd_fixture_leader(rig.etcd);
     atl_ns gap = 0;
@@ -509,9 +495,8 @@ static bool stays_during_an_election(void)
     return stayed;
 }
 
-static void an_election_does_not_change_the_endpoint(void **state)
+static void an_election_does_not_change_the_endpoint(void **)
 {
-    (void)state;
     bool stayed = false;
     for (size_t i = 0; i < 3 && !stayed; i++) /* on a slow machine, a long election justifies a switch */
         stayed = stays_during_an_election();
@@ -538,9 +523,8 @@ static void assert_no_quorum(struct config_store *store, const char *path, atl_n
     assert_non_null(strstr(result.error.text, "no quorum"));
 }
 
-static void without_quorum_reads_continue_and_report_their_age(void **state)
+static void without_quorum_reads_continue_and_report_their_age(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     assert_int_equal(rig_put(&rig, store, "there", "x").code, ATL_OK);
     etcd_fixture_kill(rig.etcd, 0);
@@ -564,9 +548,8 @@ static void without_quorum_reads_continue_and_report_their_age(void **state)
 }
 
 /* A rolling restart of the members must not fail an administrator's change. */
-static void a_change_waits_for_members_that_come_back(void **state)
+static void a_change_waits_for_members_that_come_back(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     bool taken = false;
     for (size_t i = 0; i < 5 && !taken; i++) { /* a slow machine may exceed the wait limit */
@@ -589,9 +572,8 @@ static void a_change_waits_for_members_that_come_back(void **state)
 }
 
 /* A member hangs after it was sent a write. Only the request record shows the outcome. */
-static void a_write_whose_answer_is_lost_is_done_once(void **state)
+static void a_write_whose_answer_is_lost_is_done_once(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     for (size_t i = 0; i < 3; i++) {
         char path[16];
@@ -634,9 +616,8 @@ static bool crash_at(enum config_move_step step, void *user)
 }
 
 /* A move that is aborted at any step can start over. The old tree is untouched until the switch. */
-static void a_move_may_be_ended_anywhere_and_begun_again(void **state)
+static void a_move_may_be_ended_anywhere_and_begun_again(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     assert_int_equal(rig_put(&rig, store, "old", "0").code, ATL_OK);
     static char names[150][24], texts[150][80];

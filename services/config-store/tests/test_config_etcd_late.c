@@ -113,18 +113,16 @@ static bool exists_in_the_end(const char *path)
     return rig_text(other, path) != NULL;
 }
 
-static void a_full_database_is_read_to_learn_the_outcome(void **state)
+static void a_full_database_is_read_to_learn_the_outcome(void **)
 {
-    (void)state;
     assert_int_equal(create_file("applied", (struct wire){.first = FULL_BUT_DONE, .later = FULL}), ATL_OK);
     assert_true(exists_in_the_end("applied"));
     assert_int_equal(create_file("refused", (struct wire){.first = FULL, .later = FULL}), ATL_E_LIMIT);
     assert_false(exists_in_the_end("refused"));
 }
 
-static void a_write_is_not_refused_while_an_attempt_may_still_arrive(void **state)
+static void a_write_is_not_refused_while_an_attempt_may_still_arrive(void **)
 {
-    (void)state;
     assert_int_equal(create_file("full", (struct wire){.first = HOLD, .later = FULL}), ATL_E_UNKNOWN);
     assert_true(exists_in_the_end("full"));
     assert_int_equal(create_file("late", (struct wire){.first = HOLD, .later = NO_LEADER}), ATL_E_UNKNOWN);
@@ -136,9 +134,8 @@ static void create_on_the_other_node(void)
     assert_int_equal(rig_put(&rig, other, "contested", "first").code, ATL_OK);
 }
 
-static void a_refused_write_cannot_arrive_later(void **state)
+static void a_refused_write_cannot_arrive_later(void **)
 {
-    (void)state;
     const struct config_op delete = {.kind = CONFIG_DELETE, .path = "contested"};
     assert_int_equal(
         create_file("contested", (struct wire){.first = HOLD, .meanwhile = create_on_the_other_node}),
@@ -148,9 +145,8 @@ static void a_refused_write_cannot_arrive_later(void **state)
     assert_false(exists_in_the_end("contested"));
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 1, false);
     other = rig_store(&rig);
     rig.shared.write_timeout = 2 * ATL_SECOND;
@@ -158,9 +154,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_store_close(&store);
     config_store_close(&other);
     rig_close(&rig);

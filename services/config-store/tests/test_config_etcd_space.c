@@ -7,30 +7,26 @@
 static struct rig rig;
 static struct atl_error err;
 
-static int one_member(void **state)
+static int one_member(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 1, false);
     return 0;
 }
 
-static int three_members(void **state)
+static int three_members(void **)
 {
-    (void)state;
     rig_open_etcd(&rig, 3, true);
     return 0;
 }
 
-static int close_rig(void **state)
+static int close_rig(void **)
 {
-    (void)state;
     rig_close(&rig);
     return 0;
 }
 
-static void without_space_only_removing_and_state_go_on(void **state)
+static void without_space_only_removing_and_state_go_on(void **)
 {
-    (void)state;
     struct config_store *store = rig_store(&rig);
     assert_int_equal(rig_put(&rig, store, "before", "x").code, ATL_OK);
     config_store_close(&store);
@@ -91,9 +87,8 @@ static enum atl_code fill_database(struct config_store *store, int64_t until)
     return code;
 }
 
-static void space_is_given_back_by_all_members(void **state)
+static void space_is_given_back_by_all_members(void **)
 {
-    (void)state;
     struct config_store *a = rig_store(&rig); /* does not defragment during the test */
     assert_int_equal(fill_database(a, 40 << 20), ATL_OK);
     assert_true(largest_database() >= 40 << 20);
@@ -175,9 +170,8 @@ static void wait_until_it_takes_changes(struct config_store *store)
     assert_false(wait_for_space_alarm(store, false));
 }
 
-static void a_full_database_is_mended(void **state)
+static void a_full_database_is_mended(void **)
 {
-    (void)state;
     rig.shared.quota_bytes = rig.etcd->quota_bytes = 20 << 20;
     etcd_fixture_kill(rig.etcd, 0);
     etcd_fixture_start(rig.etcd, 0);

@@ -24,9 +24,8 @@ static struct atl_acl *parse_users(const char *text)
     return atl_acl_parse(text, strlen(text), &arena, NULL);
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     const struct config_tree tree = {0};
     status = config_status_new();
     config_status_node(status, "n1");
@@ -38,9 +37,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_tracker_free(&tracker);
     config_journal_free(&journal);
     config_status_free(&status);
@@ -116,9 +114,8 @@ static const char *read_as(const char *user)
     return read_with((struct config_reader){.subject = assume_user(user)});
 }
 
-static void states_come_at_once_and_figures_with_the_flush(void **state)
+static void states_come_at_once_and_figures_with_the_flush(void **)
 {
-    (void)state;
     commit_file("nodes/n1/qemu-server/100.conf", "name: a\",\"b}\nlock: create\n");
     push_guest("stopped", 0);
     assert_non_null(strstr(read_topic(CONFIG_TOPIC_GUEST), "'name':'a\\',\\'b}'"));
@@ -140,9 +137,8 @@ static void states_come_at_once_and_figures_with_the_flush(void **state)
     assert_string_equal(read_topic(CONFIG_TOPIC_GUEST), "resource [{'id':'qemu/100','gone':1}]");
 }
 
-static void a_user_without_privileges_sees_node_states_and_own_tasks(void **state)
+static void a_user_without_privileges_sees_node_states_and_own_tasks(void **)
 {
-    (void)state;
     static const char *const upids[] = {"UPID:n1:1:1:1:qmstart:100:ann@pve:",
                                         "UPID:n1:2:2:2:qmstart:101:bob@pve!ci:"};
     Atoll__Store__V1__PushRequest push = pb_store_push_request();
@@ -163,9 +159,8 @@ static void a_user_without_privileges_sees_node_states_and_own_tasks(void **stat
     assert_null(strstr(text, "storage.cfg"));
 }
 
-static void files_give_their_path_but_never_their_content(void **state)
+static void files_give_their_path_but_never_their_content(void **)
 {
-    (void)state;
     acl = parse_users(USERS "acl:1:/:bob@pve:PVEAuditor:\n");
     const struct config_cursor start = cursor;
     commit_file("priv/shadow.cfg", "secret");
@@ -177,9 +172,8 @@ static void files_give_their_path_but_never_their_content(void **state)
     assert_string_equal(read_as("bob@pve"), "config [{'id':'storage.cfg','gone':1}]");
 }
 
-static void an_ha_record_is_an_event_when_it_changes(void **state)
+static void an_ha_record_is_an_event_when_it_changes(void **)
 {
-    (void)state;
     Atoll__Ha__V1__ResourceRecord record = pb_ha_resource_record();
     uint8_t packed[64];
     pb_ha_resource_record_set_state(&record, "started");
@@ -192,9 +186,8 @@ static void an_ha_record_is_an_event_when_it_changes(void **state)
         "ha [{'id':'vm:100','state':'started','node':'n1','vmid':100},{'id':'vm:100','gone':1}]");
 }
 
-static void only_a_change_of_the_own_permissions_resets(void **state)
+static void only_a_change_of_the_own_permissions_resets(void **)
 {
-    (void)state;
     static const char *const changes[] = {USERS "acl:1:/vms/101:ann@pve:PVEAuditor:\n",
                                           USERS "pool:p::102::\nacl:1:/pool/p:ann@pve:PVEAuditor:\n",
                                           USERS "pool:p::102,103::\nacl:1:/pool/p:ann@pve:PVEAuditor:\n",
@@ -211,9 +204,8 @@ static void only_a_change_of_the_own_permissions_resets(void **state)
     }
 }
 
-static void a_reader_gets_every_entry_or_a_reset(void **state)
+static void a_reader_gets_every_entry_or_a_reset(void **)
 {
-    (void)state;
     for (int i = 0; i < 16; i++)
         commit_file(atl_arena_format(&arena, "f%d", i), NULL);
     for (int i = 0; i < 16; i++)
@@ -231,9 +223,8 @@ static void a_reader_gets_every_entry_or_a_reset(void **state)
     assert_string_equal(read_topic(CONFIG_TOPIC_TASK), "reset [{'reason':'overflow'}]");
 }
 
-static void a_removed_key_is_noticed_and_the_last_takes_the_server_key(void **state)
+static void a_removed_key_is_noticed_and_the_last_takes_the_server_key(void **)
 {
-    (void)state;
     static const char text[] = "server " KEY_A "\nkey a " KEY_A " 1 root@pam\nkey short abc 1 root@pam\n"
                                "key b " KEY_B " 2 root@pam\n";
     const struct config_event_keys *before = config_event_keys_read(text, strlen(text), &arena);
@@ -249,9 +240,8 @@ static void a_removed_key_is_noticed_and_the_last_takes_the_server_key(void **st
 }
 
 /* ATL_REWRITE=1 writes the list into the manual. */
-static void the_manual_lists_the_events_of_the_contract(void **state)
+static void the_manual_lists_the_events_of_the_contract(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf manual = {0};
     atl_buf_text(&manual, "");
     const char *top = getenv("ATL_SOURCE_DIR");

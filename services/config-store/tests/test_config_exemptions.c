@@ -29,14 +29,13 @@ static void migrate(struct config_tree *tree, const char *const *files)
     assert_atl_ok(config_migrate_tree(tree, ATL_STORED_FORMAT, fill_with_counter, &err), &err);
 }
 
-static void a_firewall_that_did_not_filter_does_not_begin_to(void **state)
+static void a_firewall_that_did_not_filter_does_not_begin_to(void **)
 {
     static const char *const cases[][4] = {
         {"", NET ",firewall=1\n", EXEMPT, EXEMPT},
         {ON, NET ",firewall=1\n\n[old]\n" NET "\n", ON, ON},
         {ON, NET ",firewall=1\nnet1: name=eth1,bridge=vmbr0\n", EXEMPT, ON},
         {ON, NET ",firewall=1\n\n[pve:pending]\n" NET "\n", EXEMPT, ON}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct config_tree tree;
         migrate(&tree,
@@ -50,7 +49,7 @@ static void a_firewall_that_did_not_filter_does_not_begin_to(void **state)
     }
 }
 
-static void zones_that_were_routed_to_each_other_get_a_rule(void **state)
+static void zones_that_were_routed_to_each_other_get_a_rule(void **)
 {
     static const char subnets[] = "subnet: ann-10.1.0.0-24\n\tvnet a\n\tgateway 10.1.0.1\n\n"
                                   "subnet: ann-10.9.0.0-24\n\tvnet c\n\n"
@@ -61,7 +60,6 @@ static void zones_that_were_routed_to_each_other_get_a_rule(void **state)
          "# These zones reach each other [id=r0000001]\n\n[IPSET upgraded-zones]\n10.1.0.0/24\nfd00::/64\n"},
         {"simple: ann\n\nsimple: ben\n", ON "policy_forward: DROP\n", ON "policy_forward: DROP\n"},
         {"simple: ann\n\nvxlan: ben\n\tlocal-gateway 1\n", ON, ON}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct config_tree tree;
         migrate(&tree, (const char *const[]){"sdn/running/zones.cfg", cases[i][0], "sdn/running/subnets.cfg",
@@ -71,12 +69,11 @@ static void zones_that_were_routed_to_each_other_get_a_rule(void **state)
     }
 }
 
-static void guests_keep_their_vlans_under_their_identity(void **state)
+static void guests_keep_their_vlans_under_their_identity(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct config_tree tree;
     const char *identities[2];
-    (void)state;
     migrate(&tree, (const char *const[]){"nodes/n1/lxc/100.conf", NET "\n", "nodes/n1/lxc/101.conf",
                                          NET ",trunks=5;6\n", "nodes/n1/lxc/102.conf", NET ",tag=5\n",
                                          "nodes/n1/lxc/103.conf", NET "\n", "user.cfg",
@@ -91,12 +88,11 @@ static void guests_keep_their_vlans_under_their_identity(void **state)
     config_tree_done(&tree);
 }
 
-static void tunnels_keep_their_senders_except_in_a_private_network(void **state)
+static void tunnels_keep_their_senders_except_in_a_private_network(void **)
 {
     static const char zones[] = "vxlan: open\n\nvxlan: lab\n\tlocal-gateway 1\n\nsimple: plain\n\n"
                                 "vxlan: wide\n\tlocal-gateway 1\n\tpeers 10.0.0.1\n\nevpn: routed\n";
     struct config_tree tree;
-    (void)state;
     migrate(&tree, (const char *const[]){"sdn/running/zones.cfg", zones, NULL});
     assert_string_equal(config_tree_text(&tree, ATL_EXEMPTIONS_FILE),
                         "senders open # zone\nsenders wide # zone\nsenders routed # zone\n");

@@ -19,16 +19,14 @@ enum { RFC_TIME = 1111111109 };
 static struct atl_arena arena;
 static struct atl_error err;
 
-static int forget(void **state)
+static int forget(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
 
-static void codes_match_rfc_6238_within_one_step(void **state)
+static void codes_match_rfc_6238_within_one_step(void **)
 {
-    (void)state;
     uint64_t step = 0;
     assert_atl_ok(config_totp_check(RFC_URI, "07081804", RFC_TIME + 30, &step, &err), &err);
     assert_int_equal(step, RFC_TIME / 30);
@@ -39,9 +37,8 @@ static void codes_match_rfc_6238_within_one_step(void **state)
     assert_string_equal(err.field, "totp");
 }
 
-static void a_hundred_wrong_answers_lock_all_factors_for_an_hour(void **state)
+static void a_hundred_wrong_answers_lock_all_factors_for_an_hour(void **)
 {
-    (void)state;
     Atoll__Access__V1__StoredFactors *factors = config_factors_read(STORED, strlen(STORED), &arena);
     const struct config_answer wrong = {.text = "recovery:0", .now = RFC_TIME - CONFIG_FACTOR_LOCK_S + 1};
     struct config_answer right = {.text = "totp:07081804", .now = RFC_TIME};
@@ -52,9 +49,8 @@ static void a_hundred_wrong_answers_lock_all_factors_for_an_hour(void **state)
     assert_atl_ok(config_factors_answer(factors, &right, &err), &err);
 }
 
-static void the_counter_of_a_key_must_grow(void **state)
+static void the_counter_of_a_key_must_grow(void **)
 {
-    (void)state;
     Atoll__Access__V1__StoredFactors *factors = config_factors_read(STORED, strlen(STORED), &arena);
     struct config_answer answer = {.text = "webauthn:{}", .credential = "AA", .counter = 5};
     assert_int_equal(config_factors_answer(factors, &answer, &err), ATL_E_UNAUTHENTICATED);
@@ -62,9 +58,8 @@ static void the_counter_of_a_key_must_grow(void **state)
     assert_atl_ok(config_factors_answer(factors, &answer, &err), &err);
 }
 
-static void a_damaged_file_admits_nobody(void **state)
+static void a_damaged_file_admits_nobody(void **)
 {
-    (void)state;
     for (size_t size = 0; size < strlen(STORED); size++) {
         const Atoll__Access__V1__StoredFactors *factors = config_factors_read(STORED, size, &arena);
         assert_true(config_factors_needed(CONFIG_KEYS_PRESENT, factors));
@@ -72,9 +67,8 @@ static void a_damaged_file_admits_nobody(void **state)
     }
 }
 
-static void a_signed_text_has_one_purpose_and_expires(void **state)
+static void a_signed_text_has_one_purpose_and_expires(void **)
 {
-    (void)state;
     static const uint8_t key[ATL_CSRF_KEY_SIZE] = {1};
     struct config_signer signer = {.key = key, .now = RFC_TIME, .arena = &arena};
     char *text = config_signed_create(&signer, "login", "a:b");
@@ -88,9 +82,8 @@ static void a_signed_text_has_one_purpose_and_expires(void **state)
     assert_null(config_signed_read(&signer, "login", text));
 }
 
-static void an_answer_must_come_from_the_site(void **state)
+static void an_answer_must_come_from_the_site(void **)
 {
-    (void)state;
     static const struct {
         const char *option;
         const char *origin;

@@ -11,9 +11,8 @@
 
 static struct atl_arena arena;
 
-static int free_arena(void **state)
+static int free_arena(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -85,9 +84,8 @@ static const char *readers_status_of(const char *path, const char *text)
                      acl_path);
 }
 
-static void a_faulty_line_of_each_file_reaches_only_its_readers(void **state)
+static void a_faulty_line_of_each_file_reaches_only_its_readers(void **)
 {
-    (void)state;
     for (const struct atl_file_kind *kind = atl_file_kinds; kind->path != NULL; kind++) {
         assert_int_equal(kind->check == ATL_CHECK_NONE,
                          kind->form == ATL_FORM_FIREWALL || kind->form == ATL_FORM_NAME);
@@ -105,7 +103,7 @@ static void a_faulty_line_of_each_file_reaches_only_its_readers(void **state)
 }
 
 /* The files have the forms of Proxmox VE, of an import that waits, and of the API. */
-static void valid_files_have_no_fault(void **state)
+static void valid_files_have_no_fault(void **)
 {
     static const char *const files[][2] = {
         {"jobs.cfg",
@@ -153,13 +151,12 @@ static void valid_files_have_no_fault(void **state)
         {"recovery.cfg", "plan: all\n\tsite far\n\tstorage local\n"},
     };
     const char *found = "";
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(files); i++)
         found = atl_arena_format(&arena, "%s%s", found, readers_status_of(files[i][0], files[i][1]));
     assert_string_equal(found, "");
 }
 
-static void a_fault_names_its_line_and_word(void **state)
+static void a_fault_names_its_line_and_word(void **)
 {
     static const char *const cases[][3] = {
         {"jobs.cfg", "realm-sync: s\n\trealm corp\n\nvzdump: b\n\trealm corp\n", "jobs.cfg:5: 'realm'"},
@@ -169,7 +166,6 @@ static void a_fault_names_its_line_and_word(void **state)
         {"virtual-guest/cpu-models.conf", "cpu-model: a\n\tmap a\n",
          "virtual-guest/cpu-models.conf:2: 'map'"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *lines = readers_status_of(cases[i][0], cases[i][1]);
         if (!atl_text_begins(lines, cases[i][2]) || strchr(lines, '\n')[1] != '\0')
@@ -177,14 +173,13 @@ static void a_fault_names_its_line_and_word(void **state)
     }
 }
 
-static void the_status_follows_the_file_of_each_node(void **state)
+static void the_status_follows_the_file_of_each_node(void **)
 {
     static const char *const paths[] = {"nodes/README",    "nodes/a-b/config",  "nodes/a/config",
                                         "nodes/a/host.fw", "nodes/a0/acme.pem", "nodes/a0/config",
                                         "nodes/b/x/config"};
     struct config_tree tree;
     struct config_faults *faults = config_faults_new();
-    (void)state;
     config_tree_init(&tree, 1);
     for (size_t i = 0; i < ATL_COUNT(paths); i++)
         put(&tree, paths[i], "colour: red\n");
@@ -196,12 +191,11 @@ static void the_status_follows_the_file_of_each_node(void **state)
     config_tree_done(&tree);
 }
 
-static void only_the_agents_of_a_row_write_its_file(void **state)
+static void only_the_agents_of_a_row_write_its_file(void **)
 {
     static const char *const agents[] = {"api-gateway", "backup-agent", "compute-agent", "fleet-agent",
                                          "ha-crm",      "ha-lrm",       "sdn-agent",     "site-agent",
                                          "site-worker", "storage-agent"};
-    (void)state;
     for (const struct atl_file_kind *kind = atl_file_kinds; kind->path != NULL; kind++) {
         const char *writers = "";
         for (size_t i = 0; i < ATL_COUNT(agents); i++)
@@ -213,9 +207,8 @@ static void only_the_agents_of_a_row_write_its_file(void **state)
     }
 }
 
-static void each_row_is_complete(void **state)
+static void each_row_is_complete(void **)
 {
-    (void)state;
     for (const struct atl_file_kind *kind = atl_file_kinds; kind->path != NULL; kind++) {
         assert_ptr_equal(atl_file_kind_of(example_path(kind)), kind);
         if (kind->defines == ATL_OBJECT_STORAGE) /* also the value of a row that omits `defines` */

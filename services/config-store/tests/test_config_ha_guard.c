@@ -51,9 +51,8 @@ static void add_resource(const char *sid, const char *state)
 }
 
 /* a holds its lock (11), b too (12), c is fenced (13), d holds none, e has not armed its watchdog yet. */
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     config_tree_init(&tree, 3);
     add_lock("a", false, 11);
     add_lock("b", false, 12);
@@ -76,9 +75,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_tree_done(&tree);
     atl_arena_done(&arena);
     return 0;
@@ -124,9 +122,8 @@ static char *text_of(const struct config_ha_guarded *guarded)
     return text;
 }
 
-static void locks_are_compared(void **state)
+static void locks_are_compared(void **)
 {
-    (void)state;
     const struct config_compare own = {.kind = CONFIG_AT_REVISION, .path = "x", .epoch = 3, .number = 1};
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         const struct row *row = &rows[i];
@@ -143,9 +140,8 @@ static void locks_are_compared(void **state)
     }
 }
 
-static void two_guests_of_a_node_compare_its_lock_once(void **state)
+static void two_guests_of_a_node_compare_its_lock_once(void **)
 {
-    (void)state;
     const struct config_op ops[] = {{.kind = CONFIG_DELETE, .path = "nodes/a/qemu-server/100.conf"},
                                     {.kind = CONFIG_DELETE, .path = "nodes/a/lxc/101.conf"}};
     const struct config_txn txn = {.ops = ops, .op_count = ATL_COUNT(ops)};

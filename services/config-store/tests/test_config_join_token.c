@@ -6,9 +6,8 @@
 #include "cluster/internal.h"
 #include "memory_backend.h"
 
-static void on_stored(const struct config_store_result *result, void *user)
+static void on_stored(const struct config_store_result *result, void *)
 {
-    (void)user;
     assert_int_equal(result->code, ATL_OK);
 }
 
@@ -41,23 +40,20 @@ static enum atl_code present_token(int64_t seconds_left, const char *used_by, en
     return code;
 }
 
-static void a_token_expires(void **state)
+static void a_token_expires(void **)
 {
-    (void)state;
     assert_int_equal(present_token(600, NULL, CONFIG_TOKEN_NODE), ATL_OK);
     assert_int_equal(present_token(-1, NULL, CONFIG_TOKEN_NODE), ATL_E_DENIED);
 }
 
-static void a_used_token_admits_only_the_same_node(void **state)
+static void a_used_token_admits_only_the_same_node(void **)
 {
-    (void)state;
     assert_int_equal(present_token(600, "n2", CONFIG_TOKEN_NODE), ATL_OK);
     assert_int_equal(present_token(600, "n3", CONFIG_TOKEN_NODE), ATL_E_DENIED);
 }
 
-static void a_token_for_a_node_admits_no_witness(void **state)
+static void a_token_for_a_node_admits_no_witness(void **)
 {
-    (void)state;
     assert_int_equal(present_token(600, NULL, CONFIG_TOKEN_WITNESS), ATL_E_DENIED);
 }
 

@@ -44,9 +44,8 @@ static void push_guest(const char *state, double cpu)
     assert_true(config_status_push(status, "compute-agent", &push, 0));
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     const struct config_guest_path guest = config_guest_path("nodes/n1/qemu-server/100.conf");
     status = config_status_new();
     sequence = 0;
@@ -54,9 +53,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_status_free(&status);
     atl_arena_done(&arena);
     atl_buf_done(&out);
@@ -77,9 +75,8 @@ static void expect_part(const char *part)
         fail_msg("'%s' is not in '%s'", part, out.data);
 }
 
-static void numbers_have_no_exponent_and_six_decimals_at_most(void **state)
+static void numbers_have_no_exponent_and_six_decimals_at_most(void **)
 {
-    (void)state;
     const double values[] = {0, 0.25, 0.0000004, 0.000012, 0.9999999, 1099511627776};
     for (size_t i = 0; i < ATL_COUNT(values); i++) {
         config_value_write(&out, values[i]);
@@ -90,9 +87,8 @@ static void numbers_have_no_exponent_and_six_decimals_at_most(void **state)
     assert_false(config_value_known(__builtin_inf()));
 }
 
-static void each_format_escapes_names(void **state)
+static void each_format_escapes_names(void **)
 {
-    (void)state;
     push_guest("running", 0.5);
     config_prometheus_write(&(struct config_samples){.status = status}, NULL, &out);
     expect_part("name=\"a \\\"b\\\",c=\\\\\\n?\"");
@@ -118,9 +114,8 @@ static void put_state(struct config_tree *tree, const char *path, const Protobuf
                      ATL_OK);
 }
 
-static void health_tells_the_age_and_result_of_enabled_jobs(void **state)
+static void health_tells_the_age_and_result_of_enabled_jobs(void **)
 {
-    (void)state;
     struct config_tree tree;
     config_tree_init(&tree, 1);
     Atoll__Backup__V1__NodeRun run = pb_backup_node_run();
@@ -152,9 +147,8 @@ static void health_tells_the_age_and_result_of_enabled_jobs(void **state)
     assert_null(strstr(out.data, "witness"));
 }
 
-static void a_guest_is_covered_if_an_enabled_job_selects_it(void **state)
+static void a_guest_is_covered_if_an_enabled_job_selects_it(void **)
 {
-    (void)state;
     static const struct {
         const char *options;
         int covered;
@@ -171,17 +165,15 @@ static void a_guest_is_covered_if_an_enabled_job_selects_it(void **state)
     }
 }
 
-static void packets_end_with_whole_lines(void **state)
+static void packets_end_with_whole_lines(void **)
 {
-    (void)state;
     assert_int_equal(config_lines_packet_size("aa\nbb\ncc\n", 9, 9), 9);
     assert_int_equal(config_lines_packet_size("aa\nbb\ncc\n", 9, 8), 6);
     assert_int_equal(config_lines_packet_size("aa\nbb\ncc\n", 9, 1), 3);
 }
 
-static void the_history_gets_averages_and_no_usage_of_a_stopped_guest(void **state)
+static void the_history_gets_averages_and_no_usage_of_a_stopped_guest(void **)
 {
-    (void)state;
     struct config_sample sample = guest_sample();
     config_history_write_line(&sample, &out);
     push_guest("running", 0.25);
@@ -199,9 +191,8 @@ static void the_history_gets_averages_and_no_usage_of_a_stopped_guest(void **sta
                                   "guest-100 =:U:U:U:4096:U:0:0:U:U:U:U:U:U:U:U:U:U\n");
 }
 
-static void a_batch_cannot_name_other_files(void **state)
+static void a_batch_cannot_name_other_files(void **)
 {
-    (void)state;
     const char *const bad[] = {"", "tree.db", "guest-1/../x +:1", "guest-1 :1", "guest-1 +:1 2", "node-a +"};
     struct config_history_line line;
     for (size_t i = 0; i < ATL_COUNT(bad); i++)
@@ -211,18 +202,16 @@ static void a_batch_cannot_name_other_files(void **state)
     assert_string_equal(line.values, ":1:U");
 }
 
-static void rows_omit_unknown_figures_and_round_bytes(void **state)
+static void rows_omit_unknown_figures_and_round_bytes(void **)
 {
-    (void)state;
     const struct atl_message *table = &atl_msg_metrics_v1_StorageDataReply;
     char text[] = "60\n120:2199023255552.4:U\n";
     atl_json_encode(table, config_history_parse_rows(text, CONFIG_KIND_STORAGE, table, &arena), &out, NULL);
     assert_string_equal(out.data, "[{\"time\":60},{\"time\":120,\"total\":2199023255552}]");
 }
 
-static void recent_samples_are_bounded_and_filtered(void **state)
+static void recent_samples_are_bounded_and_filtered(void **)
 {
-    (void)state;
     struct config_recent recent = {0};
     push_guest("running", 0.5);
     const struct config_sample sample = guest_sample();
@@ -246,9 +235,8 @@ static void recent_samples_are_bounded_and_filtered(void **state)
     config_recent_done(&recent);
 }
 
-static void the_log_shows_start_and_end_of_the_owners_tasks(void **state)
+static void the_log_shows_start_and_end_of_the_owners_tasks(void **)
 {
-    (void)state;
     Atoll__Store__V1__PushRequest push = new_push();
     Atoll__Store__V1__TaskStatus task = pb_store_task_status();
     pb_store_task_status_set_upid(&task, "UPID:n1:00000001:00000002:00000010:qmstart:100:ann@pve:");
@@ -264,9 +252,8 @@ static void the_log_shows_start_and_end_of_the_owners_tasks(void **state)
     assert_int_equal(config_cluster_log_build(status, "bob@pve", 9, &arena)->n_entry, 0);
 }
 
-static void unknown_servers_are_kept_but_not_used(void **state)
+static void unknown_servers_are_kept_but_not_used(void **)
 {
-    (void)state;
     static const char text[] =
         "influxdb: one\n\tserver ::1\n\tport 8086\n\tinfluxdbproto https\n\tbucket a&b c\n"
         "\tapi-path-prefix /x/y/\n\nstatsd: two\n\tserver ::1\n\tport 1\n";

@@ -16,7 +16,7 @@ static void fill_with_sevens(void *bytes, size_t size)
     memset(bytes, 7, size);
 }
 
-static void a_rule_becomes_a_seat_only_on_the_guest_of_the_member(ATL_UNUSED void **state)
+static void a_rule_becomes_a_seat_only_on_the_guest_of_the_member(void **)
 {
     static const struct {
         const char *users, *guest, *identity;

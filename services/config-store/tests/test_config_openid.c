@@ -17,9 +17,8 @@ static struct atl_arena arena;
 static struct atl_error err;
 static struct config_openid_account account;
 
-static int forget(void **state)
+static int forget(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -39,9 +38,8 @@ static const char *user_for(const char *setting, const char *claims, const char 
                : "refused";
 }
 
-static void each_claim_is_checked(void **state)
+static void each_claim_is_checked(void **)
 {
-    (void)state;
     static const char *const faults[] = {",\"iss\":\"https://id.example.org.test\"",
                                          ",\"aud\":\"api\"",
                                          ",\"aud\":[\"atoll\",\"other\"]",
@@ -64,16 +62,14 @@ static void each_claim_is_checked(void **state)
     assert_string_equal(user_for("username-claim nick", "", "{\"sub\":\"t\",\"nick\":\"n\"}"), "refused");
 }
 
-static void signed_userinfo_is_named_as_the_cause(void **state)
+static void signed_userinfo_is_named_as_the_cause(void **)
 {
-    (void)state;
     assert_string_equal(user_for("", "", "eyJhbGciOiJSUzI1NiJ9.e30.c2ln"), "refused");
     assert_non_null(strstr(err.text, "signed or encrypted userinfo"));
 }
 
-static void groups_come_from_nested_claims_and_get_valid_ids(void **state)
+static void groups_come_from_nested_claims_and_get_valid_ids(void **)
 {
-    (void)state;
     static const char realm[] = REALM "\tautocreate 1\n\tgroups-claim x\n";
     static const char users[] = "group:teams.dev-sso:::\ngroup:B_fc_ro_Ost-sso:::\n";
     const struct atl_objects realms = config_realms_read(realm, strlen(realm), &arena, NULL);
@@ -112,9 +108,8 @@ static enum atl_code verify(const char *token, const cjose_jwk_t *key)
                                &err);
 }
 
-static void only_a_public_key_of_the_provider_counts(void **state)
+static void only_a_public_key_of_the_provider_counts(void **)
 {
-    (void)state;
     cjose_jwk_t *own = cjose_jwk_create_EC_random(CJOSE_JWK_EC_P_256, NULL);
     cjose_jwk_t *other = cjose_jwk_create_EC_random(CJOSE_JWK_EC_P_256, NULL);
     cjose_jwk_t *shared = cjose_jwk_create_oct_random(256, NULL);

@@ -7,9 +7,8 @@ static struct config_tree tree;
 static struct atl_arena arena;
 static struct atl_error err;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     static const struct {
         const char *path;
         uint64_t number;
@@ -21,9 +20,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_tree_done(&tree);
     atl_arena_done(&arena);
     return 0;
@@ -60,9 +58,8 @@ static char *plan_text(const struct config_txn *txn)
     return text;
 }
 
-static void a_transaction_becomes_compares_and_puts(void **state)
+static void a_transaction_becomes_compares_and_puts(void **)
 {
-    (void)state;
     const struct {
         struct config_op ops[3];
         size_t count;
@@ -97,9 +94,8 @@ static void a_transaction_becomes_compares_and_puts(void **state)
             cases[i].expected);
 }
 
-static void the_callers_compares_are_included(void **state)
+static void the_callers_compares_are_included(void **)
 {
-    (void)state;
     const struct config_op op = put_op("a");
     const struct config_compare compares[] = {
         {.kind = CONFIG_AT_REVISION, .path = "d/e", .epoch = 3, .number = 6},

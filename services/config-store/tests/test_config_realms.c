@@ -24,25 +24,22 @@ static const Atoll__Access__V1__RealmSettings *settings_of(const char *name)
     return config_realms_find(&realms, name)->settings;
 }
 
-static int forget(void **state)
+static int forget(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
 
-static void without_a_file_the_builtin_realms_are_there(void **state)
+static void without_a_file_the_builtin_realms_are_there(void **)
 {
-    (void)state;
     read_text("");
     assert_string_equal(config_realms_find(&realms, "pam")->type, "pam");
     assert_string_equal(settings_of("pam")->comment, "Linux PAM standard authentication");
     assert_false(settings_of("pve")->has_default_);
 }
 
-static void the_file_sets_comment_and_default(void **state)
+static void the_file_sets_comment_and_default(void **)
 {
-    (void)state;
     read_text("pve: pve\n\tcomment Our own\n\tdefault 1\n\nldap: office\n\tserver1 10.0.0.1\n"
               "\tcomment elsewhere\n\npam: pam\n\n");
     assert_string_equal(settings_of("pam")->comment, "Linux PAM standard authentication");
@@ -51,9 +48,8 @@ static void the_file_sets_comment_and_default(void **state)
     assert_true(settings_of("pve")->has_default_ && settings_of("pve")->default_);
 }
 
-static void a_faulty_line_is_reported(void **state)
+static void a_faulty_line_is_reported(void **)
 {
-    (void)state;
     static const char *const texts[] = {"no section\n", "ldap: pam\n\tcomment x\n", "pve: other\n",
                                         "pve: pve\n\tdefault perhaps\n"};
     for (size_t i = 0; i < ATL_COUNT(texts); i++) {
@@ -64,9 +60,8 @@ static void a_faulty_line_is_reported(void **state)
     }
 }
 
-static void a_second_factor_is_never_overlooked(void **state)
+static void a_second_factor_is_never_overlooked(void **)
 {
-    (void)state;
     static const char *const texts[] = {"pve: pve\n\ttfa type=oath\n",
                                         "\xef\xbb\xbfPVE : PVE # ours\r\n\r\nTFA = type=oath\r\n",
                                         "pve: pve\n\t2fa type=oath\n",
@@ -86,9 +81,8 @@ static void a_second_factor_is_never_overlooked(void **state)
     assert_non_null(settings_of("plant")->tfa);
 }
 
-static void a_faulty_line_does_not_turn_tls_off(void **state)
+static void a_faulty_line_does_not_turn_tls_off(void **)
 {
-    (void)state;
     read_text("ldap: corp\n\tmode ldpas\n\tverfy 1\n");
     assert_string_equal(settings_of("corp")->server->mode, "ldaps");
     assert_true(settings_of("corp")->server->verify);
@@ -118,9 +112,8 @@ static const char *migrate_text(const char *text)
     return atl_arena_strndup(&arena, (const char *)ops.items[0].bytes, ops.items[0].size);
 }
 
-static void a_new_realm_protects_passwords_and_an_old_one_keeps_working(void **state)
+static void a_new_realm_protects_passwords_and_an_old_one_keeps_working(void **)
 {
-    (void)state;
     static const struct {
         const char *text, *fresh, *old, *migrated;
     } cases[] = {
@@ -172,9 +165,8 @@ static bool keeps_departed_user(const char *text, uint32_t format, bool is_parti
     return ann->enabled;
 }
 
-static void a_user_who_has_left_the_directory_is_disabled(void **state)
+static void a_user_who_has_left_the_directory_is_disabled(void **)
 {
-    (void)state;
     const char *plain = "ldap: corp\n\tbase_dn dc=a\n";
     const char *filtered = "ldap: corp\n\tfilter (ou=a)\n";
     assert_false(keeps_departed_user(plain, ATL_STORED_FORMAT, false));
@@ -187,17 +179,15 @@ static void a_user_who_has_left_the_directory_is_disabled(void **state)
     assert_true(keeps_departed_user(migrate_text("ad: corp\n\tbase_dn dc=a\n"), ATL_STORED_FORMAT, false));
 }
 
-static void a_realm_does_not_touch_the_groups_of_one_with_a_longer_name(void **state)
+static void a_realm_does_not_touch_the_groups_of_one_with_a_longer_name(void **)
 {
-    (void)state;
     read_text("ldap: corp\n\nldap: eu-corp\n");
     assert_string_equal(config_sync_group_id(&realms, "eu-corp", "ops", &arena), "ops-eu-corp");
     assert_null(config_sync_group_id(&realms, "corp", "ops-eu", &arena));
 }
 
-static void a_directory_closes_an_account_in_three_ways(void **state)
+static void a_directory_closes_an_account_in_three_ways(void **)
 {
-    (void)state;
     const int64_t now = 1790000000;
     const struct config_account_state open[] = {{0},
                                                 {"512", "0", "false"},
@@ -211,9 +201,8 @@ static void a_directory_closes_an_account_in_three_ways(void **state)
     }
 }
 
-static void a_name_of_the_directory_becomes_an_id(void **state)
+static void a_name_of_the_directory_becomes_an_id(void **)
 {
-    (void)state;
     read_text("ad: corp\n\tcase-sensitive 0\n\nad: mail\n\tuser_attr mail\n\nldap: plain\n");
     const Atoll__Access__V1__Realm *corp = config_realms_find(&realms, "corp");
     assert_string_equal(config_user_id_of(corp, "ÖZLEM ŁŸЖẞỆ×\xff", &arena), "özlem+łÿжẞệ×\xff@corp");
@@ -230,9 +219,8 @@ static void a_name_of_the_directory_becomes_an_id(void **state)
     assert_null(config_sync_group_id(&realms, "corp", "a\xff", &arena));
 }
 
-static void nested_groups_may_form_a_cycle(void **state)
+static void nested_groups_may_form_a_cycle(void **)
 {
-    (void)state;
     static const char *const names[] = {"top", "ring-a", "ring-b", "apart"};
     static const size_t expected[] = {3, 2, 2, 1};
     struct config_nesting nesting = {.arena = &arena};

@@ -7,9 +7,8 @@
 static struct atl_arena arena;
 static struct atl_error err;
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -30,9 +29,8 @@ static struct atl_subject *own_subject(const struct atl_acl *acl)
 #define ADMIN "acl:1:/:me@pve:PVEAdmin:\n"
 #define OWNER "acl:1:/vms:me@pve:PVEVMAdmin:\n"
 
-static void an_account_with_more_privileges_is_out_of_reach(void **state)
+static void an_account_with_more_privileges_is_out_of_reach(void **)
 {
-    (void)state;
     static const char *const stronger[] = {
         ADMIN "acl:1:/nodes/n1:you@pve:Administrator:",
         ADMIN "group:g:you@pve:\nacl:1:/mapping:@g:PVEMappingAdmin:",
@@ -51,9 +49,8 @@ static void an_account_with_more_privileges_is_out_of_reach(void **state)
                      ATL_E_DENIED);
 }
 
-static void a_change_grants_only_the_callers_own_rights(void **state)
+static void a_change_grants_only_the_callers_own_rights(void **)
 {
-    (void)state;
     static const struct {
         const char *common, *before, *after;
         enum atl_code code;
@@ -79,9 +76,8 @@ static void a_change_grants_only_the_callers_own_rights(void **state)
     }
 }
 
-static void a_token_cannot_escape_its_limits(void **state)
+static void a_token_cannot_escape_its_limits(void **)
 {
-    (void)state;
     struct atl_token own = {.id = "me@pve!own", .separate = true};
     struct atl_token token = {.id = "me@pve!new"};
     assert_int_equal(config_rights_check_token(&own, &token, &err), ATL_E_DENIED);
@@ -93,26 +89,23 @@ static void a_token_cannot_escape_its_limits(void **state)
                          token.expire == 1 ? ATL_OK : ATL_E_DENIED);
 }
 
-static void a_storage_gets_rights_from_each_of_its_pools(void **state)
+static void a_storage_gets_rights_from_each_of_its_pools(void **)
 {
-    (void)state;
     const struct atl_acl *acl =
         parse("pool:a:::local:\npool:b:::local:", "acl:1:/pool/b:me@pve:PVEDatastoreAdmin:");
     assert_atl_ok(config_rights_check_path(own_subject(acl), "/storage/local", &err), &err);
     assert_int_equal(config_rights_check_path(own_subject(acl), "/storage/other", &err), ATL_E_DENIED);
 }
 
-static void root_expires_like_other_users(void **state)
+static void root_expires_like_other_users(void **)
 {
-    (void)state;
     const struct atl_acl *acl = parse("user:root@pam:1:1000:", "");
     assert_false(config_rights_locked_out(acl, "root@pam", 999));
     assert_true(config_rights_locked_out(acl, "root@pam", 1000));
 }
 
-static void the_owner_of_a_pool_cannot_close_a_storage_of_others(void **state)
+static void the_owner_of_a_pool_cannot_close_a_storage_of_others(void **)
 {
-    (void)state;
     static const char *const pool = "pool:a::100:\npool:a/b:::local:\nacl:1:/pool/a:me@pve:PVEPoolAdmin:";
     const struct atl_rule rule = {
         .path = "/pool/a", .subject = "you@pve", .role = "NoAccess", .propagate = true};
@@ -123,9 +116,8 @@ static void the_owner_of_a_pool_cannot_close_a_storage_of_others(void **state)
         &err);
 }
 
-static void only_a_user_who_can_log_in_counts_as_an_administrator(void **state)
+static void only_a_user_who_can_log_in_counts_as_an_administrator(void **)
 {
-    (void)state;
     static const struct {
         const char *caller, *text;
         enum config_administrators expected;

@@ -7,9 +7,8 @@ enum { NODES = 4, STEPS_MAX = 400 };
 static struct config_rotation_node nodes[NODES];
 static struct config_rotation_view view;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     static const char *const names[NODES] = {"n1", "n2", "n3", "n4"};
     for (size_t i = 0; i < NODES; i++)
         nodes[i] = (struct config_rotation_node){.name = names[i], .online = true};
@@ -26,9 +25,8 @@ static void expect(enum config_rotation_kind kind)
     assert_int_equal(config_rotation_next(&view).kind, kind);
 }
 
-static void the_initiator_creates_and_the_others_fetch(void **state)
+static void the_initiator_creates_and_the_others_fetch(void **)
 {
-    (void)state;
     struct config_rotation_act act = config_rotation_next(&view);
     assert_int_equal(act.kind, CONFIG_ROTATE_FETCH);
     assert_string_equal(act.node, "n2");
@@ -38,9 +36,8 @@ static void the_initiator_creates_and_the_others_fetch(void **state)
     expect(CONFIG_ROTATE_NOTHING);
 }
 
-static void members_restart_one_at_a_time(void **state)
+static void members_restart_one_at_a_time(void **)
 {
-    (void)state;
     view.prepared = true;
     expect(CONFIG_ROTATE_APPLY);
     view.self = "n3";
@@ -58,9 +55,8 @@ static void members_restart_one_at_a_time(void **state)
     expect(CONFIG_ROTATE_APPLY);
 }
 
-static void a_node_that_missed_spread_restarts_in_use(void **state)
+static void a_node_that_missed_spread_restarts_in_use(void **)
 {
-    (void)state;
     static const struct {
         enum config_rotation_phase phase;
         uint64_t reported; /* the generation of our last report */
@@ -83,9 +79,8 @@ static void a_node_that_missed_spread_restarts_in_use(void **state)
     assert_true(config_rotation_is_settled(CONFIG_ROTATION_DONE));
 }
 
-static void the_first_online_node_advances_when_all_are_done(void **state)
+static void the_first_online_node_advances_when_all_are_done(void **)
 {
-    (void)state;
     for (size_t i = 0; i < NODES; i++) {
         nodes[i].generation = 1;
         nodes[i].phase = CONFIG_ROTATION_SPREAD;
@@ -108,9 +103,8 @@ static void the_first_online_node_advances_when_all_are_done(void **state)
     assert_int_equal(act.phase, CONFIG_ROTATION_DONE);
 }
 
-static void another_node_takes_over_while_the_new_secrets_are_unused(void **state)
+static void another_node_takes_over_while_the_new_secrets_are_unused(void **)
 {
-    (void)state;
     nodes[1].online = false;
     expect(CONFIG_ROTATE_TAKE_OVER);
     view.self = "n3";
@@ -126,9 +120,8 @@ static void another_node_takes_over_while_the_new_secrets_are_unused(void **stat
     assert_string_equal(act.node, "n3");
 }
 
-static void a_returning_node_catches_up_or_reports(void **state)
+static void a_returning_node_catches_up_or_reports(void **)
 {
-    (void)state;
     view.rotation.phase = CONFIG_ROTATION_DONE;
     expect(CONFIG_ROTATE_CATCH_UP);
     view.generation = 1;
@@ -139,9 +132,8 @@ static void a_returning_node_catches_up_or_reports(void **state)
     assert_int_equal(act.phase, CONFIG_ROTATION_DROP);
 }
 
-static void the_witness_is_waited_for_and_gives_nothing(void **state)
+static void the_witness_is_waited_for_and_gives_nothing(void **)
 {
-    (void)state;
     nodes[3].witness = true;
     view.prepared = true;
     assert_false(config_rotation_is_witness_turn(&view));
@@ -296,9 +288,8 @@ static void toggle_power(size_t i)
     machines[i].read = machines[i].written;
 }
 
-static void whatever_happens_all_end_with_the_same(void **state)
+static void whatever_happens_all_end_with_the_same(void **)
 {
-    (void)state;
     for (uint64_t run = 0; run < 2000; run++) {
         uint64_t seed = run;
         for (size_t i = 0; i < NODES; i++) {
@@ -333,9 +324,8 @@ static void whatever_happens_all_end_with_the_same(void **state)
 
 /* --- helper functions --- */
 
-static void the_first_three_keep_the_authority(void **state)
+static void the_first_three_keep_the_authority(void **)
 {
-    (void)state;
     struct config_corosync conf = {
         .count = 4,
         .nodes = {
@@ -348,9 +338,8 @@ static void the_first_three_keep_the_authority(void **state)
     assert_false(config_holds_ca_key(&conf, "a"));
 }
 
-static void renewal_is_due_at_two_thirds(void **state)
+static void renewal_is_due_at_two_thirds(void **)
 {
-    (void)state;
     assert_false(config_renewal_due(1000, 1120, 1000));
     assert_false(config_renewal_due(1000, 1120, 1079));
     assert_true(config_renewal_due(1000, 1120, 1080));
@@ -360,9 +349,8 @@ static void renewal_is_due_at_two_thirds(void **state)
     assert_true(config_renewal_due(1000, 1000, 1000));
 }
 
-static void a_bundle_has_each_once(void **state)
+static void a_bundle_has_each_once(void **)
 {
-    (void)state;
     static const char *const cases[][3] = {{"A\n", "", "A\n"},
                                            {"A\n", "B\n", "A\nB\n"},
                                            {"A\n", "A\n", "A\n"},
@@ -375,9 +363,8 @@ static void a_bundle_has_each_once(void **state)
     }
 }
 
-static void phases_have_names(void **state)
+static void phases_have_names(void **)
 {
-    (void)state;
     for (enum config_rotation_phase i = CONFIG_ROTATION_DONE; i < CONFIG_ROTATION_PHASES; i++)
         assert_true(config_rotation_phase_to_text(i)[0] != '\0');
 }

@@ -11,9 +11,8 @@ static struct config_seal seal;
 static const uint8_t nonce[CONFIG_SEAL_NONCE_SIZE] = {100, 101, 102, 103, 104, 105,
                                                       106, 107, 108, 109, 110, 111};
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     seal.on = true;
     for (size_t i = 0; i < sizeof seal.key; i++)
         seal.key[i] = (uint8_t)i;
@@ -29,9 +28,8 @@ static void assert_hex(const uint8_t *bytes, size_t size, const char *hex)
 }
 
 /* The expected bytes come from another implementation of AES-GCM. */
-static void the_envelope_is_as_written_down(void **state)
+static void the_envelope_is_as_written_down(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     static const char text[] = "alice:$argon2id$x\n";
     const struct config_sealed plain = {.epoch = 0x0102030405060708,
@@ -55,9 +53,8 @@ static struct config_sealed seal_text(const char *path, const char *text, struct
     return file;
 }
 
-static void a_sealed_file_opens_only_at_its_own_path(void **state)
+static void a_sealed_file_opens_only_at_its_own_path(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const struct config_sealed sealed = seal_text("priv/a", "secret", &arena);
     struct config_sealed file = sealed;
@@ -82,9 +79,8 @@ static void a_sealed_file_opens_only_at_its_own_path(void **state)
     assert_int_equal(config_seal_open(&seal, &file, &arena, &err), ATL_E_INVALID);
 }
 
-static void several_keys_open_and_the_first_seals(void **state)
+static void several_keys_open_and_the_first_seals(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct config_seal new = seal;
     new.key[0] ^= 1;
@@ -114,9 +110,8 @@ static void write_keys(const char *path, size_t size)
     assert_int_equal(fclose(file), 0);
 }
 
-static void a_file_may_hold_some_keys(void **state)
+static void a_file_may_hold_some_keys(void **)
 {
-    (void)state;
     char dir[] = "/tmp/atl-seal-XXXXXX";
     struct config_seal read;
     assert_non_null(mkdtemp(dir));
@@ -135,9 +130,8 @@ static void a_file_may_hold_some_keys(void **state)
     assert_int_equal(unlink(path) + rmdir(dir), 0);
 }
 
-static void every_bit_counts(void **state)
+static void every_bit_counts(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const struct config_sealed sealed = seal_text("priv/a", "secret", &arena);
     for (size_t bit = 0; bit < sealed.size * 8; bit++) {
@@ -154,9 +148,8 @@ static void every_bit_counts(void **state)
     }
 }
 
-static void no_two_envelopes_are_alike_and_other_files_stay_as_they_are(void **state)
+static void no_two_envelopes_are_alike_and_other_files_stay_as_they_are(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct config_sealed one = seal_text("priv/a", "secret", &arena);
     struct config_sealed two = seal_text("priv/a", "secret", &arena);
@@ -169,9 +162,8 @@ static void no_two_envelopes_are_alike_and_other_files_stay_as_they_are(void **s
     assert_int_equal(plain.size, 5);
 }
 
-static void a_key_is_created_once_and_only_its_owner_can_read_it(void **state)
+static void a_key_is_created_once_and_only_its_owner_can_read_it(void **)
 {
-    (void)state;
     char dir[] = "/tmp/atl-seal-XXXXXX";
     struct stat status;
     struct config_seal created;

@@ -30,9 +30,8 @@ static char *read_text(const char *name)
 }
 
 /* Creates a cluster node with one CA and one key for priv/. */
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     static const char *const folders[] = {"etcd", "corosync", "next"};
     struct atl_buf csr ATL_BUF_AT_EXIT = {0};
     struct atl_buf cert ATL_BUF_AT_EXIT = {0};
@@ -50,9 +49,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     assert_atl_ok(config_node_files_empty(&node_files, ".", &err), &err);
     return rmdir(dir);
 }
@@ -92,9 +90,8 @@ static void expect_trusted(size_t count)
     assert_int_equal(seal.other_count + 1, count);
 }
 
-static void each_phase_writes_its_files(void **state)
+static void each_phase_writes_its_files(void **)
 {
-    (void)state;
     char *old_cert ATL_FREE_AT_EXIT = read_text("etcd/node.pem");
     char *old_ca ATL_FREE_AT_EXIT = read_text("etcd/ca.pem");
     char *old_ca_key ATL_FREE_AT_EXIT = read_text("ca.key");
@@ -127,9 +124,8 @@ static void each_phase_writes_its_files(void **state)
 }
 
 /* Abandoned rotations add more and more keys, but must never push out the key in use. */
-static void generations_that_were_never_used_make_room(void **state)
+static void generations_that_were_never_used_make_room(void **)
 {
-    (void)state;
     for (uint64_t generation = 1; generation < 8; generation++) {
         create_next(generation);
         apply_twice(CONFIG_ROTATION_SPREAD);
@@ -148,9 +144,8 @@ static void generations_that_were_never_used_make_room(void **state)
 }
 
 /* Applies secrets from another node on a node that does not hold the CA key. */
-static void without_the_authoritys_key_the_old_one_is_removed(void **state)
+static void without_the_authoritys_key_the_old_one_is_removed(void **)
 {
-    (void)state;
     struct config_secrets given CONFIG_SECRETS_AT_EXIT = {.generation = 4};
     create_next(4);
     assert_atl_ok(config_secrets_read(&node_files, true, &given, &err), &err);
@@ -165,9 +160,8 @@ static void without_the_authoritys_key_the_old_one_is_removed(void **state)
     assert_string_equal(cert, "a certificate");
 }
 
-static void a_certificate_of_two_minutes_is_due_after_eighty_seconds(void **state)
+static void a_certificate_of_two_minutes_is_due_after_eighty_seconds(void **)
 {
-    (void)state;
     int64_t now = time(NULL);
     assert_false(config_pki_due(&node_files, "etcd/node.pem", now + 60));
     assert_true(config_pki_due(&node_files, "etcd/node.pem", now + 82));
@@ -177,9 +171,8 @@ static void a_certificate_of_two_minutes_is_due_after_eighty_seconds(void **stat
 }
 
 /* The key hash identifies a witness, so it must depend only on the key. */
-static void a_request_contains_its_key(void **state)
+static void a_request_contains_its_key(void **)
 {
-    (void)state;
     uint8_t first[CONFIG_KEY_HASH];
     uint8_t again[CONFIG_KEY_HASH];
     uint8_t other[CONFIG_KEY_HASH];

@@ -25,18 +25,16 @@ static struct atl_error err;
 static char admin_name[] = "admin@pve";
 static char admin_password[] = "correct horse";
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     config_fixture_init(&f);
     service_backend_open(f.backend);
     config_fixture_start(&f);
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     int status = config_fixture_stop(&f, SIGTERM);
     config_fixture_done(&f);
     service_backend_close();
@@ -126,9 +124,8 @@ static void put_file(const char *path, const char *text)
 /* --- tests
  * -------------------------------------------------------------------------------------------------- */
 
-static void a_write_is_read_back_and_survives_a_kill(void **state)
+static void a_write_is_read_back_and_survives_a_kill(void **)
 {
-    (void)state;
     put_file("datacenter.cfg", "keyboard: de\n");
     assert_int_equal(WTERMSIG(config_fixture_stop(&f, SIGKILL)), SIGKILL);
     config_fixture_start(&f);
@@ -138,9 +135,8 @@ static void a_write_is_read_back_and_survives_a_kill(void **state)
     service_backend_check(f.dir);
 }
 
-static void a_current_read_reports_no_age(void **state)
+static void a_current_read_reports_no_age(void **)
 {
-    (void)state;
     static char path[] = "nodes/pve1/notes";
     put_file(path, "x");
     Atoll__Store__V1__GetRequest get = ATOLL__STORE__V1__GET_REQUEST__INIT;
@@ -154,9 +150,8 @@ static void a_current_read_reports_no_age(void **state)
     assert_false(reply->has_age_ms);
 }
 
-static void secrets_are_closed_to_agents(void **state)
+static void secrets_are_closed_to_agents(void **)
 {
-    (void)state;
     struct atl_file file;
     assert_int_equal(atl_store_get_wait(f.compute, "priv/authkey.key", &f.arena, &file, &err), ATL_E_DENIED);
     assert_atl_ok(atl_store_get_wait(f.cli, "priv/authkey.key", &f.arena, &file, &err), &err);
@@ -175,9 +170,8 @@ static void secrets_are_closed_to_agents(void **state)
         config_fixture_call(&f, f.gateway, &atl_rpc_store_v1_Store_Get, &get, NULL, NULL, &err), ATL_OK);
 }
 
-static void a_retried_request_is_done_once(void **state)
+static void a_retried_request_is_done_once(void **)
 {
-    (void)state;
     Atoll__Store__V1__Operation operation = ATOLL__STORE__V1__OPERATION__INIT;
     char kind[] = "put";
     char path[] = "nodes/pve1/qemu-server/900.conf";
@@ -256,9 +250,8 @@ static bool cache_reached(void *user)
     return atl_tree_cache_revision(target->tree_cache).number >= target->number;
 }
 
-static void a_tree_cache_follows_changes_and_restarts(void **state)
+static void a_tree_cache_follows_changes_and_restarts(void **)
 {
-    (void)state;
     put_file("sdn/zones.cfg", "old\n");
     int batches = 0;
     struct atl_tree_cache *tree_cache = atl_tree_cache_open(f.compute, (const char *const[]){"sdn/", NULL});
@@ -284,9 +277,8 @@ static void a_tree_cache_follows_changes_and_restarts(void **state)
     atl_tree_cache_close(&tree_cache);
 }
 
-static void heartbeats_wake_a_tree_cache_only_on_demand(void **state)
+static void heartbeats_wake_a_tree_cache_only_on_demand(void **)
 {
-    (void)state;
     struct atl_tree_cache *tree_cache = atl_tree_cache_open(f.compute, (const char *const[]){"sdn/", NULL});
     step_until(cache_is_ready, tree_cache);
     put_file("sdn/zones.cfg", "new\n");
@@ -307,9 +299,8 @@ static void note_answer(const struct atl_reply *reply, void *user)
     *(bool *)user = true;
 }
 
-static void a_current_watcher_sleeps_until_the_next_commit(void **state)
+static void a_current_watcher_sleeps_until_the_next_commit(void **)
 {
-    (void)state;
     struct atl_txn txn ATL_TXN_AT_EXIT;
     struct atl_revision current;
     atl_txn_init(&txn);
@@ -325,9 +316,8 @@ static void a_current_watcher_sleeps_until_the_next_commit(void **state)
     assert_true(atl_loop_wait(f.loop, &is_answered, 10 * ATL_SECOND));
 }
 
-static void count_file(const char *path, const struct atl_file *file, void *user)
+static void count_file(const char *, const struct atl_file *file, void *user)
 {
-    (void)path;
     assert_int_equal(file->size, 900 << 10);
     (*(int *)user)++;
 }
@@ -340,9 +330,8 @@ static bool eight_of_them(void *user)
 }
 
 /* More than one page of List, and later more than one answer of Watch. */
-static void a_tree_cache_holds_more_than_one_message_carries(void **state)
+static void a_tree_cache_holds_more_than_one_message_carries(void **)
 {
-    (void)state;
     char *text = atl_alloc0((900 << 10) + 1);
     memset(text, 'x', 900 << 10);
     struct atl_tree_cache *tree_cache = atl_tree_cache_open(f.compute, (const char *const[]){"big/", NULL});
@@ -360,9 +349,8 @@ static void a_tree_cache_holds_more_than_one_message_carries(void **state)
     free(text);
 }
 
-static void a_lock_has_one_holder(void **state)
+static void a_lock_has_one_holder(void **)
 {
-    (void)state;
     struct atl_treelock mine;
     struct atl_treelock yours;
     assert_atl_ok(atl_treelock_wait(f.compute, "guest-100", "me", 60000, ATL_SECOND, &mine, &err), &err);
@@ -384,9 +372,8 @@ static void a_lock_has_one_holder(void **state)
     atl_treelock_release_wait(f.compute, &mine);
 }
 
-static void a_login_gives_a_ticket_and_a_ticket_an_assertion(void **state)
+static void a_login_gives_a_ticket_and_a_ticket_an_assertion(void **)
 {
-    (void)state;
     create_admin();
     char wrong[] = "wrong password";
     char nobody[] = "nobody@pve";
@@ -410,9 +397,8 @@ static void a_login_gives_a_ticket_and_a_ticket_an_assertion(void **state)
     assert_int_equal(authenticate(NULL, NULL, NULL, false, NULL), ATL_E_UNAUTHENTICATED);
 }
 
-static void the_gateway_has_no_rights_without_a_user(void **state)
+static void the_gateway_has_no_rights_without_a_user(void **)
 {
-    (void)state;
     Atoll__Cluster__V1__ListResourcesRequest list = ATOLL__CLUSTER__V1__LIST_RESOURCES_REQUEST__INIT;
     const struct atl_rpc *rpc = &atl_rpc_cluster_v1_Cluster_ListResources;
     assert_int_equal(config_fixture_call(&f, f.gateway, rpc, &list, NULL, NULL, &err), ATL_E_UNAUTHENTICATED);
@@ -427,9 +413,8 @@ static void the_gateway_has_no_rights_without_a_user(void **state)
                          ATL_OK);
 }
 
-static void a_token_works_until_it_is_deleted(void **state)
+static void a_token_works_until_it_is_deleted(void **)
 {
-    (void)state;
     create_admin();
     struct atl_call_options admin = as_admin();
     char tokenid[] = "ci";
@@ -548,9 +533,8 @@ static void grant_role(char *path, char *role, char *user, const struct atl_call
         config_fixture_call(&f, f.gateway, &atl_rpc_access_v1_Access_UpdateAcl, &acl, as, NULL, &err), &err);
 }
 
-static void resources_combine_the_tree_and_the_pushed_status(void **state)
+static void resources_combine_the_tree_and_the_pushed_status(void **)
 {
-    (void)state;
     create_admin();
     put_file("nodes/pve1/qemu-server/100.conf", "name: web\ntags: a;b\nmemory: 512\n[snap]\nname: old\n");
     struct atl_call_options admin = as_admin();
@@ -565,9 +549,8 @@ static void resources_combine_the_tree_and_the_pushed_status(void **state)
     assert_string_equal(find_row(resources(&admin), "node/pve1")->status, "online");
 }
 
-static void a_user_sees_permitted_guests_until_disabled(void **state)
+static void a_user_sees_permitted_guests_until_disabled(void **)
 {
-    (void)state;
     create_admin();
     put_file("nodes/pve1/lxc/101.conf", "hostname: db\n");
     struct atl_call_options admin = as_admin();
@@ -599,9 +582,8 @@ static void a_user_sees_permitted_guests_until_disabled(void **state)
     assert_int_equal(log_in(user, password, NULL), ATL_E_UNAUTHENTICATED);
 }
 
-static void pools_hold_guests_and_lend_rights(void **state)
+static void pools_hold_guests_and_lend_rights(void **)
 {
-    (void)state;
     struct atl_call_options root = as_root();
     char poolid[] = "dev";
     char vms[] = "910";
@@ -648,9 +630,8 @@ static enum atl_code list_domains(const Atoll__Access__V1__ListDomainsReply **re
     return code;
 }
 
-static void realms_are_shown_as_the_file_says_and_work_without_it(void **state)
+static void realms_are_shown_as_the_file_says_and_work_without_it(void **)
 {
-    (void)state;
     create_admin();
     const Atoll__Access__V1__ListDomainsReply *domains = NULL;
     put_file("domains.cfg", "pve: pve\n\tcomment Our own\n\tdefault 1\n");
@@ -668,9 +649,8 @@ static void realms_are_shown_as_the_file_says_and_work_without_it(void **state)
 }
 
 /* tests/component/test_pam.py tests PAM itself. */
-static void a_password_of_pam_is_changed_by_its_owner_alone(void **state)
+static void a_password_of_pam_is_changed_by_its_owner_alone(void **)
 {
-    (void)state;
     create_admin();
     struct atl_call_options admin = as_admin();
     struct atl_call_options root = as_root();
@@ -699,9 +679,8 @@ static bool authorizer_ready(void *user)
  * Another service's authorizer accepts config-store's assertions, and rejects a disabled user within a
  * second.
  */
-static void another_service_admits_and_forgets_users(void **state)
+static void another_service_admits_and_forgets_users(void **)
 {
-    (void)state;
     create_admin();
     struct atl_tree_cache *tree_cache =
         atl_tree_cache_open(f.compute, (const char *const[]){ATL_AUTHORIZER_PREFIXES, NULL});
@@ -742,9 +721,8 @@ static void another_service_admits_and_forgets_users(void **state)
     atl_tree_cache_close(&tree_cache);
 }
 
-static void a_change_of_a_pam_password_allows_only_some_guesses(void **state)
+static void a_change_of_a_pam_password_allows_only_some_guesses(void **)
 {
-    (void)state;
     size_t count = 0;
     while (f.backend[count] != NULL)
         count++;

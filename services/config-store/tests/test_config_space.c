@@ -11,9 +11,8 @@ static struct config_space_member member(bool leads, uint64_t bytes, uint64_t us
         .answered = true, .leads = leads, .bytes = bytes * MIB, .used = used * MIB};
 }
 
-static void followers_come_before_the_leader(void **state)
+static void followers_come_before_the_leader(void **)
 {
-    (void)state;
     struct config_space_member members[] = {member(true, 100, 10), member(false, 100, 10),
                                             member(false, 100, 10)};
     assert_int_equal(config_space_choose(members, 3, false), 1);
@@ -25,9 +24,8 @@ static void followers_come_before_the_leader(void **state)
     assert_int_equal(config_space_choose(members, 3, false), -1);
 }
 
-static void nothing_is_done_unless_all_are_well(void **state)
+static void nothing_is_done_unless_all_are_well(void **)
 {
-    (void)state;
     struct config_space_member members[] = {member(true, 100, 10), member(false, 100, 10),
                                             member(false, 100, 10)};
     members[2].answered = false;
@@ -41,9 +39,8 @@ static void nothing_is_done_unless_all_are_well(void **state)
     assert_int_equal(config_space_choose(members, 0, false), -1);
 }
 
-static void small_gains_do_not_cause_a_defragmentation(void **state)
+static void small_gains_do_not_cause_a_defragmentation(void **)
 {
-    (void)state;
     static const struct {
         uint64_t bytes;
         uint64_t used;
@@ -58,9 +55,8 @@ static void small_gains_do_not_cause_a_defragmentation(void **state)
     }
 }
 
-static void compacted_members_are_defragmented_when_space_is_scarce(void **state)
+static void compacted_members_are_defragmented_when_space_is_scarce(void **)
 {
-    (void)state;
     struct config_space_member members[] = {member(true, 100, 100), member(false, 100, 100)};
     members[0].compacted = members[1].compacted = true; /* etcd has not counted the freed space yet */
     assert_int_equal(config_space_choose(members, 2, false), -1);
@@ -71,9 +67,8 @@ static void compacted_members_are_defragmented_when_space_is_scarce(void **state
     assert_int_equal(config_space_choose(members, 2, true), -1);
 }
 
-static void there_is_room_again_below_eighty_percent(void **state)
+static void there_is_room_again_below_eighty_percent(void **)
 {
-    (void)state;
     struct config_space_member members[] = {member(true, 79, 1), member(false, 79, 1)};
     assert_true(config_space_is_ample(members, 2, 100 * MIB));
     members[1].bytes = 80 * MIB;

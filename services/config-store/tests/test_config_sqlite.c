@@ -24,10 +24,8 @@ static void on_loaded_revision(void *user, uint64_t epoch, uint64_t number)
     ((struct loaded *)user)->number = number;
 }
 
-static enum atl_code on_loaded_file(void *user, const struct config_backend_change *file,
-                                    struct atl_error *error)
+static enum atl_code on_loaded_file(void *user, const struct config_backend_change *file, struct atl_error *)
 {
-    (void)error;
     struct loaded *loaded = user;
     size_t used = strlen(loaded->text);
     (void)snprintf(loaded->text + used, sizeof loaded->text - used, "%s@%u=%.*s;", file->path,
@@ -36,9 +34,8 @@ static enum atl_code on_loaded_file(void *user, const struct config_backend_chan
     return ATL_OK;
 }
 
-static void on_loaded_request(void *user, const struct config_backend_request *request)
+static void on_loaded_request(void *user, const struct config_backend_request *)
 {
-    (void)request;
     ((struct loaded *)user)->requests++;
 }
 
@@ -61,9 +58,8 @@ static struct loaded load(void *backend)
     return loaded;
 }
 
-static int create_dir(void **state)
+static int create_dir(void **)
 {
-    (void)state;
     return mkdtemp(dir) == NULL ? -1 : 0;
 }
 
@@ -77,16 +73,14 @@ static void remove_files(void)
     }
 }
 
-static int remove_dir(void **state)
+static int remove_dir(void **)
 {
-    (void)state;
     remove_files();
     return rmdir(dir);
 }
 
-static void committed_data_is_loaded_again(void **state)
+static void committed_data_is_loaded_again(void **)
 {
-    (void)state;
     void *backend = open_backend();
     assert_int_equal(load(backend).number, 0);
     const struct config_backend_change changes[] = {
@@ -128,9 +122,8 @@ static off_t log_size(void)
 }
 
 /* A write logs only two pages: one for the file and one for the request. */
-static void a_change_of_a_small_file_writes_two_pages(void **state)
+static void a_change_of_a_small_file_writes_two_pages(void **)
 {
-    (void)state;
     static char text[3000];
     void *backend = open_backend();
     uint64_t number = load(backend).number;
@@ -161,9 +154,8 @@ static void a_change_of_a_small_file_writes_two_pages(void **state)
     config_backend_sqlite.close(backend);
 }
 
-static void the_files_are_for_the_owner_alone(void **state)
+static void the_files_are_for_the_owner_alone(void **)
 {
-    (void)state;
     void *backend = open_backend();
     const struct config_backend_commit commit = {.number = 4};
     assert_atl_ok(config_backend_sqlite.commit(backend, &commit, &err), &err);
@@ -178,9 +170,8 @@ static void the_files_are_for_the_owner_alone(void **state)
     config_backend_sqlite.close(backend);
 }
 
-static void two_cannot_hold_it(void **state)
+static void two_cannot_hold_it(void **)
 {
-    (void)state;
     void *backend = open_backend();
     void *second = NULL;
     const struct config_backend_options options = {.state_dir = dir};
@@ -188,9 +179,8 @@ static void two_cannot_hold_it(void **state)
     config_backend_sqlite.close(backend);
 }
 
-static void a_folder_that_is_not_there_is_an_error(void **state)
+static void a_folder_that_is_not_there_is_an_error(void **)
 {
-    (void)state;
     void *backend = NULL;
     const struct config_backend_options options = {.state_dir = "/nowhere/at/all"};
     assert_int_equal(config_backend_sqlite.open(&options, &backend, &err), ATL_E_IO);

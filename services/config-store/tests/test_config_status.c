@@ -14,16 +14,14 @@ static char node[] = "pve1";
 static char qemu[] = "qemu";
 static char running[] = "running";
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     status = config_status_new();
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_status_free(&status);
     return 0;
 }
@@ -66,9 +64,8 @@ static bool push(uint64_t epoch, uint64_t sequence, bool full, uint32_t vmid, at
     return config_status_push(status, "compute-agent", &input, now);
 }
 
-static void a_guest_row_combines_file_and_push(void **state)
+static void a_guest_row_combines_file_and_push(void **)
 {
-    (void)state;
     set_guest_file("nodes/pve1/qemu-server/100.conf", "name: web\nlock: backup\ntemplate: 1\n");
     const Atoll__Cluster__V1__ResourcesRow *row = guest_row(100);
     assert_string_equal(row->id, "qemu/100");
@@ -84,9 +81,8 @@ static void a_guest_row_combines_file_and_push(void **state)
     assert_null(guest_row(999));
 }
 
-static void a_resource_shows_its_ha_state(void **state)
+static void a_resource_shows_its_ha_state(void **)
 {
-    (void)state;
     config_status_hastate(status, 100, "vm", "started"); /* before its file is known */
     set_guest_file("nodes/pve1/qemu-server/100.conf", "name: web\n");
     assert_null(guest_row(100)->hastate);
@@ -102,9 +98,8 @@ static void a_resource_shows_its_ha_state(void **state)
     assert_null(guest_row(100)->hastate);
 }
 
-static void a_guest_that_moves_is_the_other_nodes(void **state)
+static void a_guest_that_moves_is_the_other_nodes(void **)
 {
-    (void)state;
     set_guest_file("nodes/pve1/qemu-server/100.conf", "");
     assert_true(push(1, 1, true, 100, 0));
     set_guest_file("nodes/pve2/qemu-server/100.conf", "");
@@ -117,9 +112,8 @@ static void a_guest_that_moves_is_the_other_nodes(void **state)
     assert_null(guest_row(100));
 }
 
-static void a_gap_is_seen_and_filled_by_a_full_push(void **state)
+static void a_gap_is_seen_and_filled_by_a_full_push(void **)
 {
-    (void)state;
     set_guest_file("nodes/pve1/qemu-server/100.conf", "");
     assert_false(push(5, 1, false, 100, 0)); /* the first must be full */
     assert_true(push(5, 1, true, 100, 0));
@@ -139,9 +133,8 @@ static void tick_often(void)
         config_status_tick(status, 0);
 }
 
-static void a_status_that_came_before_its_file_is_asked_for_once(void **state)
+static void a_status_that_came_before_its_file_is_asked_for_once(void **)
 {
-    (void)state;
     assert_true(push(1, 1, true, 100, 0));
     set_guest_file("nodes/pve1/qemu-server/100.conf", "");
     config_status_tick(status, 0);
@@ -159,9 +152,8 @@ static void a_status_that_came_before_its_file_is_asked_for_once(void **state)
     assert_true(push(1, 7, false, 0, 0));
 }
 
-static void silence_makes_everything_unknown(void **state)
+static void silence_makes_everything_unknown(void **)
 {
-    (void)state;
     set_guest_file("nodes/pve1/qemu-server/100.conf", "");
     assert_true(push(1, 1, true, 100, 0));
     config_status_tick(status, CONFIG_STATUS_STALE - 1);
@@ -204,9 +196,8 @@ static const char *node_state(void)
     return rows[0]->row.status;
 }
 
-static void only_an_unlocked_template_leaves_a_lost_node_by_itself(void **state)
+static void only_an_unlocked_template_leaves_a_lost_node_by_itself(void **)
 {
-    (void)state;
     static const char path[] = "nodes/pve1/qemu-server/100.conf";
     static const char *const files[] = {"template: 1\n", "", "template: 1\nlock: clone\n"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -223,9 +214,8 @@ static void only_an_unlocked_template_leaves_a_lost_node_by_itself(void **state)
     config_tree_done(&tree);
 }
 
-static void a_lost_node_is_offline_until_it_is_back(void **state)
+static void a_lost_node_is_offline_until_it_is_back(void **)
 {
-    (void)state;
     set_guest_file("nodes/pve1/qemu-server/100.conf", "");
     assert_true(push(1, 1, true, 100, 0));
     config_status_member(status, node, true);
@@ -249,9 +239,8 @@ static void a_lost_node_is_offline_until_it_is_back(void **state)
     assert_string_equal(node_state(), "offline");
 }
 
-static void tasks_are_listed_newest_first_and_bounded(void **state)
+static void tasks_are_listed_newest_first_and_bounded(void **)
 {
-    (void)state;
     push_task("UPID:pve1:00000001:00000001:65000001:qmstart:100:admin@pve:", 0);
     push_task("UPID:pve1:00000002:00000002:65000003:qmstop:100:admin@pve:", 5);
     push_task("UPID:pve1:00000003:00000002:65000002:vzstart:101:a@pve!ci:", 6);
@@ -277,9 +266,8 @@ static void tasks_are_listed_newest_first_and_bounded(void **state)
 /* --- small texts
  * -------------------------------------------------------------------------------------------- */
 
-static void a_line_is_found_in_the_first_section_only(void **state)
+static void a_line_is_found_in_the_first_section_only(void **)
 {
-    (void)state;
     char value[16];
     assert_true(config_line_value("a: 1\nname:  x y \r\n[s]\nb: 2\n", "name", value, sizeof value));
     assert_string_equal(value, "x y");
@@ -291,9 +279,8 @@ static void a_line_is_found_in_the_first_section_only(void **state)
     assert_int_equal(strlen(value), sizeof value - 1);
 }
 
-static void secrets_are_set_found_and_dropped(void **state)
+static void secrets_are_set_found_and_dropped(void **)
 {
-    (void)state;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
     struct atl_buf less ATL_BUF_AT_EXIT = {0};
@@ -307,9 +294,8 @@ static void secrets_are_set_found_and_dropped(void **state)
     assert_string_equal(config_secret_get("u@pve!a sha256:x:y\n", "u@pve!a", ' ', &arena), "sha256:x:y");
 }
 
-static void done_requests_are_remembered_for_ten_minutes(void **state)
+static void done_requests_are_remembered_for_ten_minutes(void **)
 {
-    (void)state;
     struct config_reply_cache done;
     config_reply_cache_init(&done);
     static const uint8_t one[CONFIG_REPLY_CACHE_ID_SIZE] = {1};
@@ -330,9 +316,8 @@ static void done_requests_are_remembered_for_ten_minutes(void **state)
     config_reply_cache_free(&done);
 }
 
-static void a_guest_row_has_the_addresses_of_its_file(void **state)
+static void a_guest_row_has_the_addresses_of_its_file(void **)
 {
-    (void)state;
     set_guest_file("nodes/pve1/qemu-server/100.conf",
                    "ipconfig0: ip=10.0.0.5/24,gw=10.0.0.1,ip6=fd00::5/64,gw6=fd:0:0:0:0:0:0:11\n"
                    "ipconfig1: ip=dhcp\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\nnet2\n"

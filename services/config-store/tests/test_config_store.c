@@ -11,18 +11,14 @@ static struct { /* the fake backend: its next result, and the calls that it rece
     uint64_t number;
 } fake;
 
-static enum atl_code fake_open(const struct config_backend_options *options, void **ret_self,
-                               struct atl_error *err)
+static enum atl_code fake_open(const struct config_backend_options *, void **ret_self, struct atl_error *)
 {
-    (void)options;
-    (void)err;
     *ret_self = &fake;
     return ATL_OK;
 }
 
-static enum atl_code fake_load(void *self, const struct config_backend_sink *sink, struct atl_error *err)
+static enum atl_code fake_load(void *, const struct config_backend_sink *sink, struct atl_error *err)
 {
-    (void)self;
     sink->revision(sink->user, 4, 10);
     const struct config_backend_change file = {.path = "user.cfg", .bytes = "old", .size = 3, .number = 9};
     const struct config_backend_request request = {.id = {9}, .number = 9, .at = atl_clock_wall_seconds()};
@@ -30,10 +26,8 @@ static enum atl_code fake_load(void *self, const struct config_backend_sink *sin
     return sink->file(sink->user, &file, err);
 }
 
-static enum atl_code fake_commit(void *self, const struct config_backend_commit *commit,
-                                 struct atl_error *err)
+static enum atl_code fake_commit(void *, const struct config_backend_commit *commit, struct atl_error *err)
 {
-    (void)self;
     fake.commits++;
     fake.changes = commit->change_count;
     fake.requests = commit->request_count;
@@ -43,9 +37,8 @@ static enum atl_code fake_commit(void *self, const struct config_backend_commit 
     return ATL_OK;
 }
 
-static void fake_close(void *self)
+static void fake_close(void *)
 {
-    (void)self;
 }
 
 static const struct config_backend_driver fake_driver = {
@@ -67,9 +60,8 @@ static void on_done(const struct config_store_result *result, void *user)
     to->last = *result;
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     memset(&fake, 0, sizeof fake);
     memset(&answers, 0, sizeof answers);
     loop = atl_loop_new();
@@ -79,9 +71,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     config_store_close(&store);
     atl_loop_free(loop);
     return 0;
@@ -102,9 +93,8 @@ static void run_until_answered(unsigned int count)
     assert_int_equal(answers.count, count);
 }
 
-static void many_transactions_share_one_commit_and_wait_for_it(void **state)
+static void many_transactions_share_one_commit_and_wait_for_it(void **)
 {
-    (void)state;
     static const uint8_t id[CONFIG_REPLY_CACHE_ID_SIZE] = {1};
     put("a", "1", id);
     put("b", "2", NULL);
@@ -122,9 +112,8 @@ static void many_transactions_share_one_commit_and_wait_for_it(void **state)
     assert_int_equal(config_store_ring(store)->count, 3);
 }
 
-static void a_read_sees_nothing_that_is_not_on_disk(void **state)
+static void a_read_sees_nothing_that_is_not_on_disk(void **)
 {
-    (void)state;
     put("a", "1", NULL);
     assert_int_equal(config_store_revision(store).number, 10);
     const struct config_tree *tree = config_store_tree(store);
@@ -133,9 +122,8 @@ static void a_read_sees_nothing_that_is_not_on_disk(void **state)
     assert_non_null(config_tree_get(tree, "a"));
 }
 
-static void a_commit_that_fails_leaves_nothing(void **state)
+static void a_commit_that_fails_leaves_nothing(void **)
 {
-    (void)state;
     static const uint8_t id[CONFIG_REPLY_CACHE_ID_SIZE] = {2};
     fake.answer = ATL_E_LIMIT;
     put("a", "1", id);
@@ -156,9 +144,8 @@ static void a_commit_that_fails_leaves_nothing(void **state)
     assert_int_equal(answers.last.number, 11);
 }
 
-static void a_retry_is_done_once_wherever_the_first_is(void **state)
+static void a_retry_is_done_once_wherever_the_first_is(void **)
 {
-    (void)state;
     static const uint8_t loaded[CONFIG_REPLY_CACHE_ID_SIZE] = {9};
     static const uint8_t id[CONFIG_REPLY_CACHE_ID_SIZE] = {3};
     put("a", "1", loaded); /* recorded before the restart */
@@ -173,9 +160,8 @@ static void a_retry_is_done_once_wherever_the_first_is(void **state)
     assert_int_equal(config_store_revision(store).number, 11);
 }
 
-static void a_full_queue_is_written(void **state)
+static void a_full_queue_is_written(void **)
 {
-    (void)state;
     for (unsigned int i = 0; i < 300; i++)
         put("a", "1", NULL);
     assert_int_equal(fake.commits, 1);
@@ -183,9 +169,8 @@ static void a_full_queue_is_written(void **state)
     assert_int_equal(fake.commits, 2);
 }
 
-static void a_bad_transaction_is_answered_at_once(void **state)
+static void a_bad_transaction_is_answered_at_once(void **)
 {
-    (void)state;
     put("../a", "1", NULL);
     assert_int_equal(answers.count, 1);
     assert_int_equal(answers.last.code, ATL_E_INVALID);

@@ -102,9 +102,8 @@ static void watch(struct watch *one)
 
 static void burst(void *user);
 
-static void on_written(const struct atl_txn_result *result, void *user)
+static void on_written(const struct atl_txn_result *result, void *)
 {
-    (void)user;
     storm.writing--;
     if (result->code != ATL_OK) {
         fail_storm("write", &result->error);
@@ -133,9 +132,8 @@ static void write_one(unsigned int number)
  * All calls use one connection, so they arrive in order and mostly together. The watchers then time out while
  * the writes wait for the commit at the end of the round.
  */
-static void burst(void *user)
+static void burst(void *)
 {
-    (void)user;
     if (storm.stop)
         return;
     for (size_t i = 0; i < ENDING; i++)
@@ -144,9 +142,8 @@ static void burst(void *user)
         write_one(storm.written + i);
 }
 
-static void watchers_outlive_the_commits_that_answer_them(void **state)
+static void watchers_outlive_the_commits_that_answer_them(void **)
 {
-    (void)state;
     for (size_t i = 0; i < ENDING; i++)
         storm.ending[i] = (struct watch){.prefix = i % 2 == 0 ? "storm/" : "quiet/"};
     for (unsigned int i = 0; i < COMERS; i++) {
@@ -170,17 +167,15 @@ static void watchers_outlive_the_commits_that_answer_them(void **state)
     assert_true(storm.answers > STAYERS + COMERS);
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     config_fixture_init(&storm.f);
     config_fixture_start(&storm.f);
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     int status = config_fixture_stop(&storm.f, SIGTERM);
     config_fixture_done(&storm.f);
     return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;

@@ -56,9 +56,8 @@ static enum atl_code compare(struct fixture *f, struct config_compare expected)
     return config_tree_apply(&f->tree, &txn, &f->batch, &f->err);
 }
 
-static void paths_are_clean_or_refused(void **state)
+static void paths_are_clean_or_refused(void **)
 {
-    (void)state;
     static const char *const good[] = {"user.cfg", "nodes/pve/qemu-server/100.conf", "a/..b/c",
                                        ".state/x", "nodes/pve/lxc/999999999.conf",   "sdn/a b.cfg"};
     static const char *const bad[] = {"",
@@ -92,9 +91,8 @@ static void paths_are_clean_or_refused(void **state)
     assert_int_equal(config_path_check(longest, NULL), ATL_E_INVALID);
 }
 
-static void services_touch_their_own_prefixes_only(void **state)
+static void services_touch_their_own_prefixes_only(void **)
 {
-    (void)state;
     static const struct {
         const char *service;
         const char *path;
@@ -295,9 +293,8 @@ static void locks_are_taken_waited_for_and_lost(void **state)
     assert_int_equal(config_lock_check("a", "", NULL), ATL_E_INVALID);
 }
 
-static void the_ring_discards_the_oldest_and_reports_it(void **state)
+static void the_ring_discards_the_oldest_and_reports_it(void **)
 {
-    (void)state;
     struct config_ring ring;
     config_ring_init(&ring, 10);
     assert_true(config_ring_reaches(&ring, 10));

@@ -26,9 +26,8 @@ static enum atl_code write_backup(size_t files)
     return code;
 }
 
-static void a_backup_is_complete_or_the_older_one_stays(void **state)
+static void a_backup_is_complete_or_the_older_one_stays(void **)
 {
-    (void)state;
     size_t saved = 0;
     enum atl_code code = ATL_OK;
     for (size_t files = 1; files < 140; files += 4) { /* all fits, then only the log, then not even that */
@@ -46,9 +45,8 @@ static void a_backup_is_complete_or_the_older_one_stays(void **state)
     assert_int_equal(code, ATL_E_LIMIT);
 }
 
-static void an_empty_file_is_not_restored_as_an_empty_configuration(void **state)
+static void an_empty_file_is_not_restored_as_an_empty_configuration(void **)
 {
-    (void)state;
     struct config_tree tree = {.epoch = 0};
     assert_atl_ok(config_node_files_write(&node_files, "empty", &(const struct atl_buf){0}, &err), &err);
     assert_int_equal(config_tree_file_read(&node_files, "empty", &tree, &err), ATL_E_INVALID);

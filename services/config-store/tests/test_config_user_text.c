@@ -9,9 +9,8 @@
 static struct atl_arena arena;
 static struct atl_warnings warnings;
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_arena_done(&arena);
     return 0;
 }
@@ -24,9 +23,8 @@ static const char *rewrite(const char *text, size_t size)
     return atl_arena_strdup(&arena, out.data);
 }
 
-static void clear_spellings_are_taken_without_a_warning(void **state)
+static void clear_spellings_are_taken_without_a_warning(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"\xef\xbb\xbfuser:anna@pve:1:0::::::\r\n", ANNA},
         {"  USER : anna@PVE : Yes : never : : : : : :", ANNA},
@@ -47,9 +45,8 @@ static void clear_spellings_are_taken_without_a_warning(void **state)
     assert_string_equal(rewrite(wide, sizeof wide), ANNA);
 }
 
-static void entries_from_the_api_are_read_unchanged(void **state)
+static void entries_from_the_api_are_read_unchanged(void **)
 {
-    (void)state;
     static const char text[] =
         "user:#1@pve:1:0:: ::rack #3 ::\nuser:..@pve:1:0::::::12345:\n"
         "token:..@pve!ci:0:1: job #1:678:\npool:..: #2:100::\nacl:1:/vms/100/..:#1@pve:PVEAuditor:\n";
@@ -57,9 +54,8 @@ static void entries_from_the_api_are_read_unchanged(void **state)
     assert_int_equal(warnings.count, 0);
 }
 
-static void a_faulty_line_is_reported_kept_and_grants_least(void **state)
+static void a_faulty_line_is_reported_kept_and_grants_least(void **)
 {
-    (void)state;
     static const char *const cases[][3] = {
         /* the line, the word in the warning, and what is in effect */
         {"user:ben@pve:1:01/02/2030:", "01/02/2030", ANNA "user:ben@pve:1:1::::::\n"},
@@ -85,9 +81,8 @@ static void a_faulty_line_is_reported_kept_and_grants_least(void **state)
     }
 }
 
-static void unknown_names_are_reported_and_stay(void **state)
+static void unknown_names_are_reported_and_stay(void **)
 {
-    (void)state;
     static const char text[] = ANNA "group:ops:Anna@pve::\npool:dev::vm100::\nrole:Look:VM.Adit:\n"
                                     "acl:1:/:anna@pve:Lok:\nusr:ben@pve:1:0:\n";
     assert_string_equal(rewrite(text, strlen(text)), text);

@@ -2,9 +2,8 @@
 #include "atl_test.h"
 #include "core/cluster/voter.h"
 
-static void each_state_has_an_action(void **state)
+static void each_state_has_an_action(void **)
 {
-    (void)state;
     static const struct {
         struct config_voter_view view;
         enum config_voter_act act;
@@ -36,9 +35,8 @@ static void carry_out(enum config_voter_act act, struct config_voter_view *view)
 }
 
 /* From any state it ends as a member with files. */
-static void it_ends_as_a_member(void **state)
+static void it_ends_as_a_member(void **)
 {
-    (void)state;
     for (unsigned int i = 0; i < 4; i++) {
         struct config_voter_view view = {
             .votes = true, .has_member_list = true, .has_files = (i & 1) != 0, .is_listed = (i & 2) != 0};

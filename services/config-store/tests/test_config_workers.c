@@ -59,7 +59,7 @@ static enum atl_code change_right_as_root(const char *path, const char *role, bo
     return pass(&atl_rpc_access_v1_Access_UpdateAcl, &request.base, as_root, NULL);
 }
 
-static int set_up(ATL_UNUSED void **state)
+static int set_up(void **)
 {
     config_fixture_init(&f);
     f.backend[0] = "--pam-helper=/nowhere/atoll-pam-helper"; /* so the real fleet-agent does not start */
@@ -69,14 +69,14 @@ static int set_up(ATL_UNUSED void **state)
     return 0;
 }
 
-static int tear_down(ATL_UNUSED void **state)
+static int tear_down(void **)
 {
     const int status = config_fixture_stop(&f, SIGTERM);
     config_fixture_done(&f);
     return status;
 }
 
-static void it_acts_only_as_the_owner_of_a_fleet(ATL_UNUSED void **state)
+static void it_acts_only_as_the_owner_of_a_fleet(void **)
 {
     assert_atl_ok(list_users("ann@pve", NULL), &err);
     assert_int_equal(list_users("bob@pve", NULL), ATL_E_DENIED);
@@ -85,7 +85,7 @@ static void it_acts_only_as_the_owner_of_a_fleet(ATL_UNUSED void **state)
     assert_int_equal(list_users(NULL, NULL), ATL_E_DENIED);
 }
 
-static void root_only_observes(ATL_UNUSED void **state)
+static void root_only_observes(void **)
 {
     assert_atl_ok(pass(&atl_rpc_cluster_v1_Cluster_ListResources,
                        &pb_cluster_list_resources_request_new(&f.arena)->base, as_root, NULL),
@@ -94,7 +94,7 @@ static void root_only_observes(ATL_UNUSED void **state)
     assert_int_equal(change_right_as_root("/vms/100", "PVEDesktopUser", true), ATL_E_DENIED);
 }
 
-static void it_gets_no_assertion_and_cannot_borrow_one(ATL_UNUSED void **state)
+static void it_gets_no_assertion_and_cannot_borrow_one(void **)
 {
     const Atoll__Store__V1__LocalAssertionRequest login = pb_store_local_assertion_request();
     const struct atl_rpc *rpc = &atl_rpc_store_v1_Identity_LocalAssertion;
@@ -113,7 +113,7 @@ static void it_gets_no_assertion_and_cannot_borrow_one(ATL_UNUSED void **state)
     assert_int_equal(list_users("root@pam", &of_no_task), ATL_E_DENIED);
 }
 
-static void it_cannot_name_another_owner(ATL_UNUSED void **state)
+static void it_cannot_name_another_owner(void **)
 {
     assert_int_equal(put(f.fleets, "fleets.cfg", FLEET_OF("root@pam")), ATL_E_DENIED);
     assert_atl_ok(put(f.fleets, "fleets.cfg", FLEET_OF("ann@pve") "\tcount 2\n"), &err);
@@ -127,7 +127,7 @@ static void it_cannot_name_another_owner(ATL_UNUSED void **state)
     assert_int_equal(atl_txn_send_wait(f.fleets, &txn, 0, &revision, &err), ATL_E_DENIED);
 }
 
-static void it_reaches_no_foreign_file(ATL_UNUSED void **state)
+static void it_reaches_no_foreign_file(void **)
 {
     struct atl_file file;
     assert_atl_ok(put(f.cli, "priv/storage/far.pw", "secret"), &err);

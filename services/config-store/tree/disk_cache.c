@@ -188,10 +188,9 @@ static enum atl_code load_file(void *user, const struct config_backend_change *f
     return config_tree_load(cache->tree, file->path, file->bytes, file->size, file->number, err);
 }
 
-static void load_request(void *user, const struct config_backend_request *request)
+static void load_request(void *user, const struct config_backend_request *)
 {
     (void)user; /* the cache records no requests */
-    (void)request;
 }
 
 static enum atl_code load_cache(struct config_disk_cache *cache, const char *state_dir, struct atl_error *err)

@@ -64,9 +64,8 @@ static void on_change(const char *path, const struct config_file *file, void *us
         join_cluster(relay);
 }
 
-static void on_commit(void *user)
+static void on_commit(void *)
 {
-    (void)user;
 }
 
 struct config_status_relay *config_status_relay_open(struct config_service *config)

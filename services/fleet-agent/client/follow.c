@@ -103,7 +103,7 @@ enum atl_code fleet_follow(struct atl_oneshot *call, const char *name, bool is_d
                     "the task was stopped; the fleet goes on until 'atoll fleet pause %s'", name);
 }
 
-enum atl_code fleet_follow_task(struct atl_oneshot *call, ATL_UNUSED const void *input, struct atl_error *err)
+enum atl_code fleet_follow_task(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     return fleet_follow(call, atl_task_parts(call->task)->id,
                         call->rpc->verb == ATL_DELETE || call->rpc == &atl_rpc_fleet_v1_Fleets_Resume, err);

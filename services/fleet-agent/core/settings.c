@@ -35,8 +35,7 @@ uint32_t fleet_wanted(const Atoll__Fleet__V1__Fleet *settings, int64_t now, atl_
     return is_peak && seats->peak_spares > spares ? seats->peak_spares : spares;
 }
 
-static enum atl_code check_seats(ATL_UNUSED struct atl_objects *objects, struct atl_change *change,
-                                 struct atl_error *err)
+static enum atl_code check_seats(struct atl_objects *, struct atl_change *change, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Fleet *settings = change->after;
     const Atoll__Fleet__V1__Seats *seats = settings->seats;

@@ -98,7 +98,7 @@ static bool manages_pool(struct fleet_inventory *inventory)
     return false;
 }
 
-static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code list_cards(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct fleet_inventory inventory = {.call = call};
     Atoll__Desktop__V1__CardList *list = pb_desktop_card_list_new(call->arena);

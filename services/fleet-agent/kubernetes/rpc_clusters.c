@@ -118,8 +118,7 @@ static enum atl_code create_cluster(struct atl_oneshot *call, const Atoll__Kuber
     return code;
 }
 
-static enum atl_code follow_cluster(struct atl_oneshot *call, ATL_UNUSED const void *in,
-                                    struct atl_error *err)
+static enum atl_code follow_cluster(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TRY(fleet_kube_open(&kube, atl_task_parts(call->task)->id, err));

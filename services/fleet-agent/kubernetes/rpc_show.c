@@ -101,7 +101,7 @@ static Atoll__Kubernetes__V1__ClusterRow *make_cluster_row(const struct fleet_ku
     return row;
 }
 
-static enum atl_code list_clusters(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code list_clusters(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     Atoll__Kubernetes__V1__ClusterList *list = pb_kubernetes_cluster_list_new(call->arena);

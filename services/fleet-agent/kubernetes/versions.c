@@ -68,7 +68,7 @@ enum atl_code fleet_kube_check_version(const struct fleet_kube *kube, const char
     return ATL_OK;
 }
 
-static enum atl_code list_releases(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code list_releases(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     Atoll__Kubernetes__V1__VersionList *list = NULL;
     ATL_TRY(fleet_kube_read_versions(call, &list, err));

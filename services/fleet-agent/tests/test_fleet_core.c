@@ -15,7 +15,7 @@ static const Atoll__Fleet__V1__Fleet *read_settings(const char *text, struct atl
                                                                           : NULL;
 }
 
-static void a_schedule_raises_the_spares_for_a_while(ATL_UNUSED void **state)
+static void a_schedule_raises_the_spares_for_a_while(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Fleet__V1__Fleet *pool =
@@ -27,7 +27,7 @@ static void a_schedule_raises_the_spares_for_a_while(ATL_UNUSED void **state)
     assert_int_equal(fleet_wanted(pool, friday_night + 3600, NULL), 1);
 }
 
-static void a_faulty_line_never_becomes_a_default_that_deletes(ATL_UNUSED void **state)
+static void a_faulty_line_never_becomes_a_default_that_deletes(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_null(read_settings(POOL "\tmode persnal\n", &arena));
@@ -35,7 +35,7 @@ static void a_faulty_line_never_becomes_a_default_that_deletes(ATL_UNUSED void *
     assert_null(read_settings("plain: lab\n\ttemplate 100\n\tcount 5\n", &arena));
 }
 
-static void members_spread_and_avoid_a_full_storage(ATL_UNUSED void **state)
+static void members_spread_and_avoid_a_full_storage(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct fleet_node nodes[] = {{"a", 1, false}, {"b", 9, true}, {"c", 2, false}};
@@ -55,7 +55,7 @@ static void members_spread_and_avoid_a_full_storage(ATL_UNUSED void **state)
     }
 }
 
-static void a_guest_cannot_add_lines_to_an_rdp_file(ATL_UNUSED void **state)
+static void a_guest_cannot_add_lines_to_an_rdp_file(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_non_null(
@@ -64,7 +64,7 @@ static void a_guest_cannot_add_lines_to_an_rdp_file(ATL_UNUSED void **state)
     assert_null(fleet_rdp_file(NULL, "ann@corp", &arena));
 }
 
-static void no_old_member_goes_while_a_new_one_is_stopped(ATL_UNUSED void **state)
+static void no_old_member_goes_while_a_new_one_is_stopped(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Fleet__V1__Fleet settings =
@@ -105,7 +105,7 @@ static size_t run_plan_of_control_nodes(struct fleet *fleet)
     return fleet->members.count = kept;
 }
 
-static void a_control_node_goes_only_after_its_successor_on_that_host(ATL_UNUSED void **state)
+static void a_control_node_goes_only_after_its_successor_on_that_host(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct fleet_node nodes[] = {{"a", 3, false}, {"b", 2, false}, {"c", 1, false}};
@@ -132,7 +132,7 @@ static void a_control_node_goes_only_after_its_successor_on_that_host(ATL_UNUSED
     assert_true(fleet_is_settled(&fleet));
 }
 
-static void a_desktop_is_abandoned_only_when_its_seat_is_vacated(ATL_UNUSED void **state)
+static void a_desktop_is_abandoned_only_when_its_seat_is_vacated(void **)
 {
     static const char users[] = "user:ann@pve:1:0:::\ngroup:staff:ann@pve::\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -158,7 +158,7 @@ static void a_desktop_is_abandoned_only_when_its_seat_is_vacated(ATL_UNUSED void
     assert_true(fleet_has_lost_user(&fleet, acl, member->record));
 }
 
-static void the_healthy_time_begins_again_after_a_failed_check(ATL_UNUSED void **state)
+static void the_healthy_time_begins_again_after_a_failed_check(void **)
 {
     const Atoll__Fleet__V1__Policy policy = pb_fleet_policy();
     Atoll__Fleet__V1__Record record = pb_fleet_record();
@@ -170,7 +170,7 @@ static void the_healthy_time_begins_again_after_a_failed_check(ATL_UNUSED void *
                          now == 106 ? FLEET_HAS_PASSED : FLEET_KEEP_WATCHING);
 }
 
-static void only_a_socket_that_listens_for_others_counts(ATL_UNUSED void **state)
+static void only_a_socket_that_listens_for_others_counts(void **)
 {
     const char *tables =
         "  sl  local_address rem_address   st\n   0: 00000000:0050 00000000:0000 0A 00\n"
@@ -179,7 +179,7 @@ static void only_a_socket_that_listens_for_others_counts(ATL_UNUSED void **state
         assert_int_equal(fleet_is_listening(tables, port), port == 80);
 }
 
-static void backups_expire_only_for_a_deleted_throwaway(ATL_UNUSED void **state)
+static void backups_expire_only_for_a_deleted_throwaway(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Fleet__V1__Fleet *pool = read_settings(POOL "\tmode fresh\n\tkeep-backups 2d\n", &arena);

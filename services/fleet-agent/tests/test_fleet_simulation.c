@@ -474,7 +474,7 @@ static void run_seed(uint64_t seed)
     atl_arena_done(&sim.arena);
 }
 
-static void the_invariants_hold_for_every_seed(ATL_UNUSED void **state)
+static void the_invariants_hold_for_every_seed(void **)
 {
     for (uint64_t seed = first_seed; seed <= last_seed; seed++)
         run_seed(seed);

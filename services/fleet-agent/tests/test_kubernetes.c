@@ -15,7 +15,7 @@ static struct fleet_kube_node nodes[4];
 static struct fleet_kube_census census;
 static Atoll__Kubernetes__V1__Health *health;
 
-static int begin(ATL_UNUSED void **state)
+static int begin(void **)
 {
     static const char *const names[] = {"a", "b", "c", "w"};
     for (size_t i = 0; i < ATL_COUNT(nodes); i++)
@@ -32,7 +32,7 @@ static const char *dead_after(int64_t seconds, const char *report)
     return fleet_kube_find_dead(health, &census, 10);
 }
 
-static void a_worker_is_dead_after_ten_minutes(ATL_UNUSED void **state)
+static void a_worker_is_dead_after_ten_minutes(void **)
 {
     assert_null(dead_after(0, DEAD_WORKER));
     assert_null(dead_after(599, DEAD_WORKER));
@@ -44,7 +44,7 @@ static void a_worker_is_dead_after_ten_minutes(ATL_UNUSED void **state)
     assert_null(dead_after(1, DEAD_WORKER));
 }
 
-static void a_silent_host_or_cluster_restarts_the_count(ATL_UNUSED void **state)
+static void a_silent_host_or_cluster_restarts_the_count(void **)
 {
     assert_null(dead_after(0, DEAD_WORKER));
     assert_null(dead_after(600, ""));
@@ -56,14 +56,14 @@ static void a_silent_host_or_cluster_restarts_the_count(ATL_UNUSED void **state)
     assert_string_equal(dead_after(600, DEAD_WORKER), "w");
 }
 
-static void a_cluster_without_a_pod_network_keeps_its_nodes(ATL_UNUSED void **state)
+static void a_cluster_without_a_pod_network_keeps_its_nodes(void **)
 {
     for (int i = 0; i < 3; i++)
         assert_null(dead_after(600, CONTROL("a", "False", "True") CONTROL("b", "False", "True")
                                         CONTROL("c", "False", "True")));
 }
 
-static void a_control_node_goes_only_if_the_others_are_a_quorum(ATL_UNUSED void **state)
+static void a_control_node_goes_only_if_the_others_are_a_quorum(void **)
 {
     for (int i = 0; i < 3; i++)
         assert_null(
@@ -72,7 +72,7 @@ static void a_control_node_goes_only_if_the_others_are_a_quorum(ATL_UNUSED void 
     assert_string_equal(dead_after(1, GOOD("a") CONTROL("b", "Unknown", "") GOOD("c") WORKER), "b");
 }
 
-static void an_upgrade_goes_forward_by_at_most_one_minor_version(ATL_UNUSED void **state)
+static void an_upgrade_goes_forward_by_at_most_one_minor_version(void **)
 {
     Atoll__Kubernetes__V1__VersionList offered = pb_kubernetes_version_list();
     static const char *const versions[] = {"1.35.0", "1.34.10", "1.33.4"};
@@ -88,7 +88,7 @@ static void an_upgrade_goes_forward_by_at_most_one_minor_version(ATL_UNUSED void
     assert_null(fleet_kube_find_release(&offered, "1.3.4"));
 }
 
-static void texts_cannot_leave_their_quotes_or_their_line(ATL_UNUSED void **state)
+static void texts_cannot_leave_their_quotes_or_their_line(void **)
 {
     ATL_BUF_AT_EXIT struct atl_buf script = {0};
     fleet_kube_add_variable(&script, "PERSON", "o'hara$HOME");
@@ -97,7 +97,7 @@ static void texts_cannot_leave_their_quotes_or_their_line(ATL_UNUSED void **stat
     assert_string_equal(fleet_kube_last_lines("connection was refused", 14, &arena), "was refused");
 }
 
-static void only_the_volumes_of_other_ids_are_foreign(ATL_UNUSED void **state)
+static void only_the_volumes_of_other_ids_are_foreign(void **)
 {
     const struct atl_param drives[] = {{"scsi0", "a:900/base-900-disk-0.raw/100/vm-100-disk-0.qcow2"},
                                        {"scsi1", "none,media=cdrom"},
@@ -118,7 +118,7 @@ static Atoll__Kubernetes__V1__Version *make_release(const char *version, const c
     return release;
 }
 
-static void an_own_version_replaces_its_series_and_has_an_end(ATL_UNUSED void **state)
+static void an_own_version_replaces_its_series_and_has_an_end(void **)
 {
     Atoll__Kubernetes__V1__Version *releases[] = {make_release("1.35.9", "2027-02-28"),
                                                   make_release("1.34.3", "2026-10-27"),

@@ -121,11 +121,10 @@ static enum atl_code apply(struct atl_objects *config, const struct change *row,
     return atl_objects_change(config, &change, err);
 }
 
-static void sections_are_added_and_changed(void **state)
+static void sections_are_added_and_changed(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *text[CRM_FILES] = {NULL};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(changes); i++) {
         const struct change *change = &changes[i];
         const char *before = text[change->file];
@@ -147,7 +146,7 @@ static void sections_are_added_and_changed(void **state)
     }
 }
 
-static void invalid_changes_are_refused(void **state)
+static void invalid_changes_are_refused(void **)
 {
     static const struct {
         struct change change;
@@ -192,7 +191,6 @@ static void invalid_changes_are_refused(void **state)
     };
     static const char text[] = "device: n1\n\tagent fence_ipmilan\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         struct atl_objects config;
         struct atl_error err = {0};
@@ -204,14 +202,13 @@ static void invalid_changes_are_refused(void **state)
     }
 }
 
-static void fence_devices_are_parsed(void **state)
+static void fence_devices_are_parsed(void **)
 {
     static const char text[] = "device: n1\n\tagent fence_ipmilan\n\toptions ip=10.0.0.5,lanplus=1\n\n"
                                "device: n2\n\tagent fence_dummy\n\tdisable 1\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_objects config;
     struct atl_error err = {0};
-    (void)state;
     assert_int_equal(read_config(CRM_FENCE, text, strlen(text), &arena, &config, &err), ATL_OK);
     const Atoll__Ha__V1__Fencing *first = atl_objects_get(&config, "n1");
     assert_int_equal(config.count, 2);
@@ -221,7 +218,7 @@ static void fence_devices_are_parsed(void **state)
     assert_null(atl_objects_get(&config, "n1"));
 }
 
-static void settings_are_read_from_datacenter_cfg(void **state)
+static void settings_are_read_from_datacenter_cfg(void **)
 {
     static const struct {
         const char *text;
@@ -241,7 +238,6 @@ static void settings_are_read_from_datacenter_cfg(void **state)
         {"ha: shutdown_policy=explode\n", false, "conditional", "off"},
     };
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         const Atoll__Ha__V1__Settings *settings = atl_ha_settings(rows[i].text, &arena);
         assert_int_equal(settings->watchdogs_alone, rows[i].watchdogs_alone);
@@ -251,7 +247,7 @@ static void settings_are_read_from_datacenter_cfg(void **state)
 }
 
 /* Where the disks of a guest on n2 can be opened, in a cluster of n1, n2 and n3. */
-static void disks_limit_the_recovery_nodes(void **state)
+static void disks_limit_the_recovery_nodes(void **)
 {
     static const char storages[] = "dir: local\n\tpath /var/lib/vz\n\n"
                                    "dir: pool\n\tpath /srv\n\tshared 1\n\n"
@@ -275,7 +271,6 @@ static void disks_limit_the_recovery_nodes(void **state)
     static char own[] = "n2";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct crm_storages read = crm_storages_read(storages, &arena);
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
         char got[64] = "";
@@ -289,7 +284,7 @@ static void disks_limit_the_recovery_nodes(void **state)
     }
 }
 
-static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **state)
+static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **)
 {
     static const char *const nodes[] = {"n1", "n2", "n3"};
     static const struct {
@@ -304,7 +299,6 @@ static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **stat
     Atoll__Replication__V1__Record record = pb_replication_record();
     Atoll__Replication__V1__Replica replica = pb_replication_replica();
     Atoll__Replication__V1__ReplicaDisk disk = pb_replication_replica_disk();
-    (void)state;
     pb_replication_replica_disk_set_volid(&disk, "local:100/a.qcow2");
     pb_replication_replica_disk_set_generation(&disk, "0123456789abcdef");
     pb_replication_replica_set_node(&replica, "n3");
@@ -332,13 +326,12 @@ static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **stat
     }
 }
 
-static void a_block_with_a_faulty_header_outlives_the_section_before_it(void **state)
+static void a_block_with_a_faulty_header_outlives_the_section_before_it(void **)
 {
     static const char text[] = "vm: 100\n\nvm: 101 102\n\tstate stopped\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     struct atl_objects config;
-    (void)state;
     assert_int_equal(read_config(CRM_RESOURCES, text, strlen(text), &arena, &config, NULL), ATL_OK);
     atl_objects_remove(&config, atl_objects_find(&config, "vm:100"));
     atl_objects_write(&config, &out);
@@ -348,13 +341,12 @@ static void a_block_with_a_faulty_header_outlives_the_section_before_it(void **s
     assert_string_equal(out.data, "\nvm: 101 102\n\tstate stopped\n");
 }
 
-static void a_volume_is_found_anywhere_in_its_line(void **state)
+static void a_volume_is_found_anywhere_in_its_line(void **)
 {
     static const char *const nodes[] = {"n1", "n2"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct crm_storages storages = crm_storages_read("dir: local\n\tpath /a\n", &arena);
     Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
-    (void)state;
     guest.node = atl_arena_strdup(&arena, "n2");
     crm_disks_index(&storages, "scsi0: size=4G,file=local:100/a.raw\n", nodes, ATL_COUNT(nodes), &arena,
                     &guest);
@@ -362,14 +354,13 @@ static void a_volume_is_found_anywhere_in_its_line(void **state)
     assert_string_equal(guest.disks_on, "'local'");
 }
 
-static void a_node_whose_storage_has_failed_is_left_out(void **state)
+static void a_node_whose_storage_has_failed_is_left_out(void **)
 {
     static const char *const nodes[] = {"n1", "n2", "n3"};
     static const char config[] = "scsi0: ceph:vm-100-disk-0\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct crm_storages storages = crm_storages_read("rbd: ceph\n\tpool a\n", &arena);
     Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
-    (void)state;
     guest.node = atl_arena_strdup(&arena, "n1");
     crm_storages_report(&storages, "ceph", "n2", false, &arena);
     crm_disks_index(&storages, config, nodes, ATL_COUNT(nodes), &arena, &guest);

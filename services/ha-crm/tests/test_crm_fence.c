@@ -4,7 +4,7 @@
 
 /* --- agent input and output --- */
 
-static void options_that_harm_are_refused(void **state)
+static void options_that_harm_are_refused(void **)
 {
     static const struct {
         const char *options;
@@ -38,7 +38,6 @@ static void options_that_harm_are_refused(void **state)
          "z=1,aa=1,ab=1,ac=1,ad=1,ae=1,af=1,ag=1",
          "more than 32"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         struct atl_errors errors = {0};
         crm_fence_check(rows[i].options, &errors);
@@ -52,7 +51,7 @@ static void options_that_harm_are_refused(void **state)
     }
 }
 
-static void agent_input_has_action_options_and_password(void **state)
+static void agent_input_has_action_options_and_password(void **)
 {
     static const struct {
         const char *options;
@@ -66,15 +65,13 @@ static void agent_input_has_action_options_and_password(void **state)
         {"community=@", NULL, "action=off\n"},
     };
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++)
         assert_string_equal(crm_fence_input("off", rows[i].options, rows[i].password, &arena), rows[i].input);
 }
 
-static void agent_messages_never_contain_the_password(void **state)
+static void agent_messages_never_contain_the_password(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     assert_string_equal(crm_fence_message("", NULL, &arena), "the fence agent printed nothing");
     assert_string_equal(crm_fence_message("\n\n", NULL, &arena), "the fence agent printed nothing");
     assert_string_equal(crm_fence_message("first\nConnection\ttimed out\n\n", "word", &arena),
@@ -91,10 +88,9 @@ static void agent_messages_never_contain_the_password(void **state)
 
 static const struct crm_fence_revisions before = {{1, 10}, {1, 20}};
 
-static void a_node_is_off_when_the_device_reports_it(void **state)
+static void a_node_is_off_when_the_device_reports_it(void **)
 {
     struct crm_fence fence = {0};
-    (void)state;
     assert_int_equal(crm_fence_next(&fence, 0), CRM_FENCE_IDLE);
     crm_fence_request(&fence, &before, 0);
     assert_int_equal(crm_fence_next(&fence, 0), CRM_FENCE_OFF);
@@ -107,22 +103,20 @@ static void a_node_is_off_when_the_device_reports_it(void **state)
 }
 
 /* If the node is already off, the agent's "off" may fail, but its status still counts. */
-static void a_failed_off_is_followed_by_a_status_query(void **state)
+static void a_failed_off_is_followed_by_a_status_query(void **)
 {
     struct crm_fence fence = {0};
-    (void)state;
     crm_fence_request(&fence, &before, 0);
     assert_false(crm_fence_answer(&fence, false, &before, 0));
     assert_int_equal(crm_fence_next(&fence, 0), CRM_FENCE_STATUS);
     assert_true(crm_fence_answer(&fence, true, &before, 0));
 }
 
-static void a_device_that_never_reports_off_is_retried_with_backoff(void **state)
+static void a_device_that_never_reports_off_is_retried_with_backoff(void **)
 {
     struct crm_fence fence = {0};
     atl_ns now = 0;
     int pauses[8];
-    (void)state;
     for (int go = 0; go < 8; go++) {
         crm_fence_request(&fence, &before, now);
         assert_int_equal(crm_fence_next(&fence, now), CRM_FENCE_OFF);
@@ -149,7 +143,7 @@ static void a_device_that_never_reports_off_is_retried_with_backoff(void **state
     assert_memory_equal(pauses, expected, sizeof expected);
 }
 
-static void a_node_that_renews_is_not_off(void **state)
+static void a_node_that_renews_is_not_off(void **)
 {
     static const struct {
         bool member;
@@ -161,7 +155,6 @@ static void a_node_that_renews_is_not_off(void **state)
         {false, {{1, 10}, {1, 21}}, false}, {false, {{1, 10}, {2, 20}}, false},
         {false, {{0, 0}, {1, 20}}, false},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         struct crm_fence fence = {0};
         crm_fence_request(&fence, &before, 0);
@@ -174,11 +167,10 @@ static void a_node_that_renews_is_not_off(void **state)
     }
 }
 
-static void a_node_that_took_its_lock_again_meanwhile_is_not_off(void **state)
+static void a_node_that_took_its_lock_again_meanwhile_is_not_off(void **)
 {
     const struct crm_fence_revisions after = {{1, 11}, {1, 20}};
     struct crm_fence fence = {0};
-    (void)state;
     crm_fence_request(&fence, &before, 0);
     assert_false(crm_fence_answer(&fence, true, &before, 0));
     assert_false(crm_fence_answer(&fence, true, &after, 0));
@@ -187,20 +179,18 @@ static void a_node_that_took_its_lock_again_meanwhile_is_not_off(void **state)
 }
 
 /* The last heartbeat may reach the tree cache after the agent has started. */
-static void a_heartbeat_from_before_the_proof_does_not_matter(void **state)
+static void a_heartbeat_from_before_the_proof_does_not_matter(void **)
 {
     const struct crm_fence_revisions later = {{1, 10}, {1, 21}};
     struct crm_fence fence = {0};
-    (void)state;
     crm_fence_request(&fence, &before, 0);
     assert_false(crm_fence_answer(&fence, true, &before, 0));
     assert_true(crm_fence_answer(&fence, true, &later, 0));
     assert_true(crm_fence_holds(&fence, false, &later));
 }
 
-static void only_timeouts_keep_the_access_to_a_device(void **state)
+static void only_timeouts_keep_the_access_to_a_device(void **)
 {
-    (void)state;
     assert_true(crm_fence_same_access("ip=a,power_wait=2,plug=1", "login_timeout=9,ip=a,plug=1,retry_on=2"));
     assert_true(crm_fence_same_access(NULL, "power_wait=2"));
     assert_false(crm_fence_same_access("ip=a", "ip=b"));

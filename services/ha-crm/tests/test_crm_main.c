@@ -1,9 +1,8 @@
 /* The main path: manager election, starting resources, losing a node and recovering its guests. */
 #include "world.h"
 
-static void alone_it_becomes_the_manager(void **state)
+static void alone_it_becomes_the_manager(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     world.view.manager = NULL;
     when_round(&world);
@@ -14,9 +13,8 @@ static void alone_it_becomes_the_manager(void **state)
     world_free(&world);
 }
 
-static void a_manager_that_renews_is_left_alone(void **state)
+static void a_manager_that_renews_is_left_alone(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     world.view.manager->incarnation = 5;
     world.view.has_manager_unchanged_ms = 1;
@@ -32,9 +30,8 @@ static void a_manager_that_renews_is_left_alone(void **state)
     world_free(&world);
 }
 
-static void without_quorum_it_only_renews(void **state)
+static void without_quorum_it_only_renews(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     world.view.quorate = 0;
     (void)given(&world, "vm:100", "pve1", "started");
@@ -49,9 +46,8 @@ static void without_quorum_it_only_renews(void **state)
     world_free(&world);
 }
 
-static void a_lone_manager_renews_rarely(void **state)
+static void a_lone_manager_renews_rarely(void **)
 {
-    (void)state;
     static const struct {
         int nodes;
         uint64_t unchanged_ms;
@@ -68,9 +64,8 @@ static void a_lone_manager_renews_rarely(void **state)
     }
 }
 
-static void a_stopping_manager_hands_over(void **state)
+static void a_stopping_manager_hands_over(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     world.view.has_ending = world.view.ending = 1;
     when_round(&world);
@@ -80,9 +75,8 @@ static void a_stopping_manager_hands_over(void **state)
     world_free(&world);
 }
 
-static void a_resource_is_started_and_stopped(void **state)
+static void a_resource_is_started_and_stopped(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     when_round(&world);
@@ -98,9 +92,8 @@ static void a_resource_is_started_and_stopped(void **state)
     world_free(&world);
 }
 
-static void a_lost_node_is_fenced_and_its_guests_recovered_at_once(void **state)
+static void a_lost_node_is_fenced_and_its_guests_recovered_at_once(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     (void)given(&world, "ct:101", "pve3", "started");
@@ -131,9 +124,8 @@ static void a_lost_node_is_fenced_and_its_guests_recovered_at_once(void **state)
     world_free(&world);
 }
 
-static void a_node_that_promised_longer_is_waited_for_longer(void **state)
+static void a_node_that_promised_longer_is_waited_for_longer(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -150,9 +142,8 @@ static void a_node_that_promised_longer_is_waited_for_longer(void **state)
     world_free(&world);
 }
 
-static void a_node_that_renews_is_not_fenced_though_corosync_misses_it(void **state)
+static void a_node_that_renews_is_not_fenced_though_corosync_misses_it(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -167,9 +158,8 @@ static void a_node_that_renews_is_not_fenced_though_corosync_misses_it(void **st
     world_free(&world);
 }
 
-static void a_member_that_does_not_renew_is_fenced(void **state)
+static void a_member_that_does_not_renew_is_fenced(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -179,9 +169,8 @@ static void a_member_that_does_not_renew_is_fenced(void **state)
     world_free(&world);
 }
 
-static void many_guests_need_several_transactions(void **state)
+static void many_guests_need_several_transactions(void **)
 {
-    (void)state;
     struct world world = given_cluster(4);
     for (int i = 0; i < 300; i++)
         (void)given(&world, atl_arena_format(&world.arena, "vm:%d", 100 + i), "pve4", "started");
@@ -204,9 +193,8 @@ static void many_guests_need_several_transactions(void **state)
     world_free(&world);
 }
 
-static void a_guest_is_moved_on_request(void **state)
+static void a_guest_is_moved_on_request(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     (void)given(&world, "ct:101", "pve1", "started");

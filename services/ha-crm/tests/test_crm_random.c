@@ -523,9 +523,8 @@ static void check_plan(struct atl_arena *arena, const Atoll__Ha__V1__ManagerView
             atoll__ha__v1__resource_record__free_unpacked(decided.service[i], NULL);
 }
 
-static void every_plan_is_sound(void **state)
+static void every_plan_is_sound(void **)
 {
-    (void)state;
     const char *given_seed = getenv("ATL_SEED");
     uint64_t seed = given_seed != NULL ? strtoull(given_seed, NULL, 10) : 1;
     size_t transactions = 0;

@@ -26,9 +26,8 @@ static void when_it_arrives(struct world *world, const char *name)
     then_on(world, "vm:100", name);
 }
 
-static void a_start_that_fails_is_tried_again_then_elsewhere_then_each_minute(void **state)
+static void a_start_that_fails_is_tried_again_then_elsewhere_then_each_minute(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_round(&world);
@@ -54,9 +53,8 @@ static void a_start_that_fails_is_tried_again_then_elsewhere_then_each_minute(vo
 }
 
 /* Setting the wall clock back by a day must not delay the next attempt. */
-static void a_clock_that_is_set_back_delays_no_start(void **state)
+static void a_clock_that_is_set_back_delays_no_start(void **)
 {
-    (void)state;
     struct world world = given_cluster(1);
     world.view.wall += 100000;
     (void)given(&world, "vm:100", "pve1", "started");
@@ -69,9 +67,8 @@ static void a_clock_that_is_set_back_delays_no_start(void **state)
     world_free(&world);
 }
 
-static void a_start_that_can_never_work_is_not_repeated_here(void **state)
+static void a_start_that_can_never_work_is_not_repeated_here(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     given(&world, "vm:100", "pve1", "started")->resource->has_max_restart = 1;
     guest(&world, "vm:100")->resource->max_restart = 9;
@@ -81,9 +78,8 @@ static void a_start_that_can_never_work_is_not_repeated_here(void **state)
     world_free(&world);
 }
 
-static void max_relocate_0_is_an_error_at_once(void **state)
+static void max_relocate_0_is_an_error_at_once(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     Atoll__Ha__V1__Resource *resource = given(&world, "vm:100", "pve1", "started")->resource;
     resource->has_max_restart = resource->has_max_relocate = 1;
@@ -94,9 +90,8 @@ static void max_relocate_0_is_an_error_at_once(void **state)
     world_free(&world);
 }
 
-static void with_tries_left_all_nodes_are_tried_again(void **state)
+static void with_tries_left_all_nodes_are_tried_again(void **)
 {
-    (void)state;
     static const char *const nodes[] = {"pve1", "pve2", "pve3", "pve1"};
     struct world world = given_cluster(3);
     Atoll__Ha__V1__Resource *resource = given(&world, "vm:100", "pve1", "started")->resource;
@@ -110,9 +105,8 @@ static void with_tries_left_all_nodes_are_tried_again(void **state)
     world_free(&world);
 }
 
-static void a_success_forgets_earlier_failures(void **state)
+static void a_success_forgets_earlier_failures(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_round(&world);
@@ -126,9 +120,8 @@ static void a_success_forgets_earlier_failures(void **state)
     world_free(&world);
 }
 
-static void an_error_ends_by_disabling(void **state)
+static void an_error_ends_by_disabling(void **)
 {
-    (void)state;
     struct world world = given_cluster(1);
     Atoll__Ha__V1__Resource *resource = given(&world, "vm:100", "pve1", "started")->resource;
     resource->has_max_relocate = 1;
@@ -148,9 +141,8 @@ static void an_error_ends_by_disabling(void **state)
     world_free(&world);
 }
 
-static void a_stop_that_fails_is_an_error_and_tried_again_later(void **state)
+static void a_stop_that_fails_is_an_error_and_tried_again_later(void **)
 {
-    (void)state;
     struct world world = given_cluster(2);
     (void)given(&world, "vm:100", "pve1", "disabled");
     when_round(&world);

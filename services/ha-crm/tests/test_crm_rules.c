@@ -56,7 +56,7 @@ static void check_case(const struct rules_case *it)
     atl_arena_done(&arena);
 }
 
-static void rules_that_can_not_be_kept_are_found(void **state)
+static void rules_that_can_not_be_kept_are_found(void **)
 {
     static const struct rules_case cases[] = {
         {"all is well",
@@ -97,14 +97,12 @@ static void rules_that_can_not_be_kept_are_found(void **state)
          {{"vm:100,ct:101", "pve1", NULL, true, NULL},
           {"vm:100,ct:101", NULL, "negative", false, "to 1 nodes"}}},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
         check_case(&cases[i]);
 }
 
-static void a_disabled_rule_disturbs_no_other(void **state)
+static void a_disabled_rule_disturbs_no_other(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     Atoll__Ha__V1__Rule *rule = given_rule(&world, "off", "vm:100", "pve3", NULL, true);
@@ -115,9 +113,8 @@ static void a_disabled_rule_disturbs_no_other(void **state)
     world_free(&world);
 }
 
-static void an_unsatisfiable_rule_is_reported_and_ignored(void **state)
+static void an_unsatisfiable_rule_is_reported_and_ignored(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     (void)given_rule(&world, "odd", "vm:100", "pve9", NULL, true);
@@ -129,9 +126,8 @@ static void an_unsatisfiable_rule_is_reported_and_ignored(void **state)
 
 /* --- effects --- */
 
-static void a_resource_goes_to_the_node_with_the_greatest_priority(void **state)
+static void a_resource_goes_to_the_node_with_the_greatest_priority(void **)
 {
-    (void)state;
     struct world world = given_cluster(4);
     (void)given(&world, "vm:100", "pve4", "started");
     (void)given_rule(&world, "best", "vm:100", "pve1:1,pve2:3,pve3:2", NULL, false);
@@ -140,9 +136,8 @@ static void a_resource_goes_to_the_node_with_the_greatest_priority(void **state)
     world_free(&world);
 }
 
-static void a_resource_fails_back_to_its_preferred_node(void **state)
+static void a_resource_fails_back_to_its_preferred_node(void **)
 {
-    (void)state;
     for (int failback = 0; failback < 2; failback++) {
         struct world world = given_cluster(4);
         Atoll__Ha__V1__Resource *resource = given(&world, "vm:100", "pve2", "started")->resource;
@@ -162,9 +157,8 @@ static void a_resource_fails_back_to_its_preferred_node(void **state)
     }
 }
 
-static void a_strict_rule_holds_whatever_happens(void **state)
+static void a_strict_rule_holds_whatever_happens(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     (void)given(&world, "vm:101", "pve3", "started");
@@ -188,9 +182,8 @@ static void a_strict_rule_holds_whatever_happens(void **state)
     world_free(&world);
 }
 
-static void a_new_strict_rule_moves_guests_that_run_elsewhere(void **state)
+static void a_new_strict_rule_moves_guests_that_run_elsewhere(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -200,9 +193,8 @@ static void a_new_strict_rule_moves_guests_that_run_elsewhere(void **state)
     world_free(&world);
 }
 
-static void a_group_is_a_rule_for_old_clients(void **state)
+static void a_group_is_a_rule_for_old_clients(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     Atoll__Ha__V1__Group group = ATOLL__HA__V1__GROUP__INIT;
     Atoll__Ha__V1__Group *groups[] = {&group};
@@ -228,9 +220,8 @@ static void a_group_is_a_rule_for_old_clients(void **state)
     world_free(&world);
 }
 
-static void negative_affinity_keeps_guests_apart(void **state)
+static void negative_affinity_keeps_guests_apart(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     (void)given(&world, "vm:101", "pve1", "started");
@@ -251,9 +242,8 @@ static void negative_affinity_keeps_guests_apart(void **state)
     world_free(&world);
 }
 
-static void positive_affinity_moves_guests_together(void **state)
+static void positive_affinity_moves_guests_together(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     (void)given(&world, "vm:101", "pve2", "started");
@@ -285,9 +275,8 @@ static void positive_affinity_moves_guests_together(void **state)
 
 /* --- placement --- */
 
-static void recovered_guests_go_where_there_is_room(void **state)
+static void recovered_guests_go_where_there_is_room(void **)
 {
-    (void)state;
     struct world world = given_cluster(4);
     given(&world, "vm:100", "pve4", "started")->memory = 16ULL << 30;
     when_settled(&world);
@@ -312,9 +301,8 @@ static void recovered_guests_go_where_there_is_room(void **state)
     world_free(&world);
 }
 
-static void with_equal_nodes_the_name_decides(void **state)
+static void with_equal_nodes_the_name_decides(void **)
 {
-    (void)state;
     struct world world = given_cluster(5);
     (void)given(&world, "vm:100", "pve5", "started");
     when_settled(&world);
@@ -325,9 +313,8 @@ static void with_equal_nodes_the_name_decides(void **state)
     world_free(&world);
 }
 
-static void a_start_may_be_balanced(void **state)
+static void a_start_may_be_balanced(void **)
 {
-    (void)state;
     for (int balance = 0; balance < 2; balance++) {
         struct world world = given_cluster(3);
         settings(&world)->has_rebalance_on_start = 1;
@@ -365,9 +352,8 @@ static struct world given_imbalance(const char *mode)
     return world;
 }
 
-static void balance_is_off_by_default(void **state)
+static void balance_is_off_by_default(void **)
 {
-    (void)state;
     struct world world = given_imbalance(NULL);
     when_round(&world);
     assert_int_equal(world.plan->n_advice, 0);
@@ -375,9 +361,8 @@ static void balance_is_off_by_default(void **state)
     world_free(&world);
 }
 
-static void it_advises(void **state)
+static void it_advises(void **)
 {
-    (void)state;
     struct world world = given_imbalance("advise");
     when_round(&world);
     assert_int_equal(world.plan->n_advice, 5);
@@ -400,9 +385,8 @@ static size_t count_on(struct world *world, const char *name)
     return count;
 }
 
-static void guests_move_one_by_one_until_the_load_is_even(void **state)
+static void guests_move_one_by_one_until_the_load_is_even(void **)
 {
-    (void)state;
     struct world world = given_imbalance("act");
     settings(&world)->has_moves_per_hour = 1;
     settings(&world)->moves_per_hour = 100;
@@ -431,9 +415,8 @@ static void guests_move_one_by_one_until_the_load_is_even(void **state)
     world_free(&world);
 }
 
-static void no_more_moves_an_hour_than_allowed(void **state)
+static void no_more_moves_an_hour_than_allowed(void **)
 {
-    (void)state;
     struct world world = given_imbalance("act");
     settings(&world)->has_moves_per_hour = 1;
     settings(&world)->moves_per_hour = 2;
@@ -452,9 +435,8 @@ static void no_more_moves_an_hour_than_allowed(void **state)
     world_free(&world);
 }
 
-static void balancing_skips_guests_that_must_stay(void **state)
+static void balancing_skips_guests_that_must_stay(void **)
 {
-    (void)state;
     struct world world = given_imbalance("act");
     for (size_t i = 0; i < world.view.n_guest; i++) {
         Atoll__Ha__V1__GuestView *it = world.view.guest[i];
@@ -470,9 +452,8 @@ static void balancing_skips_guests_that_must_stay(void **state)
     world_free(&world);
 }
 
-static void guests_without_high_availability_are_moved_too(void **state)
+static void guests_without_high_availability_are_moved_too(void **)
 {
-    (void)state;
     struct world world = given_cluster(2);
     for (int i = 0; i < 8; i++) {
         Atoll__Ha__V1__GuestView *it =
@@ -492,9 +473,8 @@ static void guests_without_high_availability_are_moved_too(void **state)
     world_free(&world);
 }
 
-static void full_tables_of_any_size_find_exactly_their_names(void **state)
+static void full_tables_of_any_size_find_exactly_their_names(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (int count = 0; count < 100; count++) {
         struct crm_names names = crm_names_make((size_t)count, &arena);
@@ -507,9 +487,8 @@ static void full_tables_of_any_size_find_exactly_their_names(void **state)
     }
 }
 
-static void names_with_the_same_hash_stay_apart(void **state)
+static void names_with_the_same_hash_stay_apart(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct crm_names names = crm_names_make(2, &arena);
     assert_int_equal(atl_fnv32_text(ATL_FNV32_INIT, "costarring"), atl_fnv32_text(ATL_FNV32_INIT, "liquid"));

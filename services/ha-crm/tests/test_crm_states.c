@@ -1,9 +1,8 @@
 /* States of resources and nodes: failures, maintenance, freezing, disarming and concurrent user requests. */
 #include "world.h"
 
-static void a_recovery_leaves_nothing_behind(void **state)
+static void a_recovery_leaves_nothing_behind(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -20,9 +19,8 @@ static void a_recovery_leaves_nothing_behind(void **state)
     world_free(&world);
 }
 
-static void stopped_and_disabled_resources_of_a_lost_node(void **state)
+static void stopped_and_disabled_resources_of_a_lost_node(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     (void)given(&world, "vm:101", "pve3", "stopped");
@@ -42,9 +40,8 @@ static void stopped_and_disabled_resources_of_a_lost_node(void **state)
     world_free(&world);
 }
 
-static void ignored_resources_are_left_alone(void **state)
+static void ignored_resources_are_left_alone(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     Atoll__Ha__V1__Resource *resource = given(&world, "vm:100", "pve3", "started")->resource;
     when_settled(&world);
@@ -60,9 +57,8 @@ static void ignored_resources_are_left_alone(void **state)
 }
 
 /* The guest was already running when it became a resource, and ha-lrm never covered it with its lock. */
-static void an_unlocked_guest_waits_for_a_power_fence(void **state)
+static void an_unlocked_guest_waits_for_a_power_fence(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     given(&world, "vm:100", "pve3", "started")->has_running = 1;
     guest(&world, "vm:100")->running = 1;
@@ -82,9 +78,8 @@ static void an_unlocked_guest_waits_for_a_power_fence(void **state)
     world_free(&world);
 }
 
-static void an_unlocked_guest_waits_for_its_node(void **state)
+static void an_unlocked_guest_waits_for_its_node(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_round(&world);
@@ -98,9 +93,8 @@ static void an_unlocked_guest_waits_for_its_node(void **state)
     world_free(&world);
 }
 
-static void a_confirmed_power_fence_shortens_the_wait(void **state)
+static void a_confirmed_power_fence_shortens_the_wait(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -119,9 +113,8 @@ static void a_confirmed_power_fence_shortens_the_wait(void **state)
 }
 
 /* The node does not renew its lock but is still a member, so its guests may be healthy. */
-static void a_member_is_never_switched_off(void **state)
+static void a_member_is_never_switched_off(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -137,9 +130,8 @@ static void a_member_is_never_switched_off(void **state)
     world_free(&world);
 }
 
-static void a_power_off_is_expected_until_the_silent_lock_expires(void **state)
+static void a_power_off_is_expected_until_the_silent_lock_expires(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -156,9 +148,8 @@ static void a_power_off_is_expected_until_the_silent_lock_expires(void **state)
     world_free(&world);
 }
 
-static void a_lost_guest_with_nowhere_to_go_runs_when_its_node_is_back(void **state)
+static void a_lost_guest_with_nowhere_to_go_runs_when_its_node_is_back(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     given(&world, "vm:100", "pve3", "started")->has_bound = 1;
     guest(&world, "vm:100")->bound = 1;
@@ -177,9 +168,8 @@ static void a_lost_guest_with_nowhere_to_go_runs_when_its_node_is_back(void **st
     world_free(&world);
 }
 
-static void maintenance_empties_a_node_and_its_end_brings_all_back(void **state)
+static void maintenance_empties_a_node_and_its_end_brings_all_back(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     (void)given(&world, "ct:101", "pve2", "started");
@@ -204,9 +194,8 @@ static void maintenance_empties_a_node_and_its_end_brings_all_back(void **state)
     world_free(&world);
 }
 
-static void maintenance_prefers_the_node_with_the_replica(void **state)
+static void maintenance_prefers_the_node_with_the_replica(void **)
 {
-    (void)state;
     static char names[][5] = {"pve1", "pve3"};
     static char *nodes[] = {names[0], names[1]};
     static char storage[] = "'local'";
@@ -223,9 +212,8 @@ static void maintenance_prefers_the_node_with_the_replica(void **state)
     world_free(&world);
 }
 
-static void a_bound_guest_is_reported_once(void **state)
+static void a_bound_guest_is_reported_once(void **)
 {
-    (void)state;
     struct world world = given_cluster(2);
     given(&world, "vm:100", "pve2", "started")->has_bound = 1;
     guest(&world, "vm:100")->bound = 1;
@@ -243,7 +231,7 @@ struct shutdown {
     const char *then; /* expected state of the node's resource */
 };
 
-static void a_node_that_goes_down_follows_the_policy(void **state)
+static void a_node_that_goes_down_follows_the_policy(void **)
 {
     static const struct shutdown cases[] = {
         {"freeze", "shutdown", "freeze"},       {"freeze", "reboot", "freeze"},
@@ -253,7 +241,6 @@ static void a_node_that_goes_down_follows_the_policy(void **state)
         {"migrate", "shutdown", "migrate"},     {"migrate", "reboot", "migrate"},
         {"failover", "restart", "freeze"},      {"migrate", "restart", "freeze"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct world world = given_cluster(3);
         (void)given(&world, "vm:100", "pve2", "started");
@@ -290,9 +277,8 @@ static void a_node_that_goes_down_follows_the_policy(void **state)
     }
 }
 
-static void nothing_is_ordered_on_a_node_that_goes_down(void **state)
+static void nothing_is_ordered_on_a_node_that_goes_down(void **)
 {
-    (void)state;
     struct world world = given_cluster(2);
     (void)given(&world, "vm:100", "pve2", "stopped");
     (void)given(&world, "vm:102", "pve2", "started"); /* holds the lock for a while */
@@ -306,9 +292,8 @@ static void nothing_is_ordered_on_a_node_that_goes_down(void **state)
     world_free(&world);
 }
 
-static void frozen_guests_of_a_node_that_is_fenced_are_recovered(void **state)
+static void frozen_guests_of_a_node_that_is_fenced_are_recovered(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     when_settled(&world);
@@ -324,9 +309,8 @@ static void frozen_guests_of_a_node_that_is_fenced_are_recovered(void **state)
 }
 
 /* ha-lrm holds the lock, but no heartbeat confirms an armed watchdog, so an unfrozen guest may still run. */
-static void frozen_guests_need_an_armed_watchdog_for_recovery(void **state)
+static void frozen_guests_need_an_armed_watchdog_for_recovery(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     when_settled(&world);
@@ -340,9 +324,8 @@ static void frozen_guests_need_an_armed_watchdog_for_recovery(void **state)
     world_free(&world);
 }
 
-static void disarmed_with_frozen_resources_and_armed_again(void **state)
+static void disarmed_with_frozen_resources_and_armed_again(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     (void)given(&world, "vm:101", "pve2", "stopped");
@@ -369,9 +352,8 @@ static void disarmed_with_frozen_resources_and_armed_again(void **state)
     world_free(&world);
 }
 
-static void disarmed_with_ignored_resources(void **state)
+static void disarmed_with_ignored_resources(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     when_settled(&world);
@@ -388,9 +370,8 @@ static void disarmed_with_ignored_resources(void **state)
     world_free(&world);
 }
 
-static void a_removed_resource_is_forgotten(void **state)
+static void a_removed_resource_is_forgotten(void **)
 {
-    (void)state;
     struct world world = given_cluster(2);
     (void)given(&world, "vm:100", "pve2", "started");
     when_settled(&world);
@@ -401,9 +382,8 @@ static void a_removed_resource_is_forgotten(void **state)
     world_free(&world);
 }
 
-static void the_record_of_a_deleted_guest_is_deleted(void **state)
+static void the_record_of_a_deleted_guest_is_deleted(void **)
 {
-    (void)state;
     struct world world = given_cluster(2);
     Atoll__Ha__V1__ResourceRecord record = ATOLL__HA__V1__RESOURCE_RECORD__INIT;
     Atoll__Ha__V1__ResourceRecord *orphans[] = {&record};
@@ -419,9 +399,8 @@ static void the_record_of_a_deleted_guest_is_deleted(void **state)
     world_free(&world);
 }
 
-static void a_guest_found_on_another_node_is_adopted(void **state)
+static void a_guest_found_on_another_node_is_adopted(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve2", "started");
     when_settled(&world);
@@ -436,9 +415,8 @@ static void a_guest_found_on_another_node_is_adopted(void **state)
     world_free(&world);
 }
 
-static void a_move_that_fails_leaves_it_running_where_it_is(void **state)
+static void a_move_that_fails_leaves_it_running_where_it_is(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_settled(&world);
@@ -454,9 +432,8 @@ static void a_move_that_fails_leaves_it_running_where_it_is(void **state)
     world_free(&world);
 }
 
-static void a_guest_that_is_being_handed_over_is_left_alone(void **state)
+static void a_guest_that_is_being_handed_over_is_left_alone(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_settled(&world);
@@ -473,9 +450,8 @@ static void a_guest_that_is_being_handed_over_is_left_alone(void **state)
     world_free(&world);
 }
 
-static void a_guest_that_was_handed_to_a_node_that_is_lost_since_may_run_there(void **state)
+static void a_guest_that_was_handed_to_a_node_that_is_lost_since_may_run_there(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_settled(&world);
@@ -497,7 +473,7 @@ struct refusal {
     const char *message;
 };
 
-static void requests_that_make_no_sense_are_dropped_with_a_reason(void **state)
+static void requests_that_make_no_sense_are_dropped_with_a_reason(void **)
 {
     static const struct refusal cases[] = {
         {"migrate", "vm:999", "pve2", "no such resource"},
@@ -511,7 +487,6 @@ static void requests_that_make_no_sense_are_dropped_with_a_reason(void **state)
         {"migrate", "vm:101", "pve2", "'ignored'"},
         {"migrate", "vm:102", "pve2", "bound to its node"},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct world world = given_cluster(3);
         (void)given(&world, "vm:100", "pve1", "started");
@@ -529,9 +504,8 @@ static void requests_that_make_no_sense_are_dropped_with_a_reason(void **state)
     }
 }
 
-static void of_two_requests_the_later_counts(void **state)
+static void of_two_requests_the_later_counts(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_settled(&world);
@@ -545,9 +519,8 @@ static void of_two_requests_the_later_counts(void **state)
     world_free(&world);
 }
 
-static void a_request_waits_for_the_current_order(void **state)
+static void a_request_waits_for_the_current_order(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_round(&world);
@@ -561,9 +534,8 @@ static void a_request_waits_for_the_current_order(void **state)
     world_free(&world);
 }
 
-static void a_stop_may_be_given_a_time(void **state)
+static void a_stop_may_be_given_a_time(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve1", "started");
     when_settled(&world);
@@ -579,9 +551,8 @@ static void a_stop_may_be_given_a_time(void **state)
     world_free(&world);
 }
 
-static void a_silent_ha_lrm_gets_no_guests_and_loses_unstarted_ones(void **state)
+static void a_silent_ha_lrm_gets_no_guests_and_loses_unstarted_ones(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_settled(&world);
@@ -599,9 +570,8 @@ static void a_silent_ha_lrm_gets_no_guests_and_loses_unstarted_ones(void **state
     world_free(&world);
 }
 
-static void a_node_that_was_removed_is_emptied_and_forgotten(void **state)
+static void a_node_that_was_removed_is_emptied_and_forgotten(void **)
 {
-    (void)state;
     struct world world = given_cluster(3);
     (void)given(&world, "vm:100", "pve3", "started");
     when_round(&world);
@@ -615,9 +585,8 @@ static void a_node_that_was_removed_is_emptied_and_forgotten(void **state)
     world_free(&world);
 }
 
-static void a_new_manager_continues_where_the_old_one_stopped(void **state)
+static void a_new_manager_continues_where_the_old_one_stopped(void **)
 {
-    (void)state;
     struct world world = given_cluster(4);
     for (int i = 0; i < 120; i++)
         (void)given(&world, atl_arena_format(&world.arena, "vm:%d", 100 + i), "pve4", "started");

@@ -272,9 +272,8 @@ static void check_cases(const struct row *rows, size_t count, bool report)
 #define HELD "quorate lock=mine armed renewed=300 attempted=300 "
 #define DUE  "quorate lock=mine armed renewed=500 attempted=500 "
 
-static void it_gets_and_keeps_the_lock(void **state)
+static void it_gets_and_keeps_the_lock(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate", ""},
         {"quorate vm:1=request_start/1/here", "acquire"},
@@ -311,9 +310,8 @@ static void it_gets_and_keeps_the_lock(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void it_feeds_only_while_a_renewal_is_fresh(void **state)
+static void it_feeds_only_while_a_renewal_is_fresh(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate lock=mine armed renewed=2499 attempted=100 vm:1=started/1/run", "feed+1"},
         {"quorate lock=mine armed renewed=2500 attempted=100 vm:1=started/1/run", ""},
@@ -332,9 +330,8 @@ static void it_feeds_only_while_a_renewal_is_fresh(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void it_arms_before_the_first_start(void **state)
+static void it_arms_before_the_first_start(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate lock=mine renewed=300 attempted=300 vm:1=request_start/1/here", "arm"},
         {HELD "vm:1=request_start/1/here", "feed+2200; start vm:1"},
@@ -357,9 +354,8 @@ static void it_arms_before_the_first_start(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void one_node_alone_needs_no_watchdog(void **state)
+static void one_node_alone_needs_no_watchdog(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate lock=mine renewed=300 attempted=300 nodevice vm:1=request_start/1/here", "arm"},
         {"quorate lock=mine renewed=300 attempted=300 alone vm:1=request_start/1/here", "arm"},
@@ -373,7 +369,7 @@ static void one_node_alone_needs_no_watchdog(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void two_votes_never_arm_a_watchdog(ATL_UNUSED void **state)
+static void two_votes_never_arm_a_watchdog(void **)
 {
     static const struct row rows[] = {
         {"quorate pair nowatchdog vm:1=request_start/1/here", "acquire"},
@@ -396,9 +392,8 @@ static void two_votes_never_arm_a_watchdog(ATL_UNUSED void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void only_harmless_locks_are_ignored(void **state)
+static void only_harmless_locks_are_ignored(void **)
 {
-    (void)state;
     assert_true(lrm_lock_may_be_ignored("memory: 64\nlock: backup\n"));
     assert_true(lrm_lock_may_be_ignored("lock: migrate"));
     assert_false(lrm_lock_may_be_ignored("lock: create\nmemory: 64\n"));
@@ -407,9 +402,8 @@ static void only_harmless_locks_are_ignored(void **state)
     assert_false(lrm_lock_may_be_ignored(""));
 }
 
-static void it_executes_the_managers_orders(void **state)
+static void it_executes_the_managers_orders(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {HELD "vm:1=started/1/here", "feed+2200; start vm:1"},
         {HELD "vm:1=started/1/here/done", "feed+2200; start vm:1"},
@@ -434,9 +428,8 @@ static void it_executes_the_managers_orders(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void it_releases_an_unneeded_lock(void **state)
+static void it_releases_an_unneeded_lock(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate lock=mine armed renewed=500 attempted=500", "feed+2000; release"},
         {"quorate lock=mine armed renewed=500 attempted=500 vm:1=stopped/1/here", "feed+2000; release"},
@@ -451,9 +444,8 @@ static void it_releases_an_unneeded_lock(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void it_stops_cleanly(void **state)
+static void it_stops_cleanly(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {DUE "order=stop vm:1=started/1/run", "feed+2000; renew"}, /* waits to be frozen */
         {DUE "order=stop vm:1=freeze/1/run", "feed+2000; release"},
@@ -499,9 +491,8 @@ static void it_stops_cleanly(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void it_reports_to_the_manager(void **state)
+static void it_reports_to_the_manager(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate", "report wait_for_agent_lock active"},
         {"quorate report=active:wait_for_agent_lock", ""},
@@ -538,9 +529,8 @@ static bool has_compare(const Atoll__Store__V1__TxnRequest *txn, const char *pat
     return false;
 }
 
-static void every_write_compares(void **state)
+static void every_write_compares(void **)
 {
-    (void)state;
     struct given given;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     parse_situation(&given, "quorate vm:1=started/1/here");
@@ -574,9 +564,8 @@ static bool reports_armed(const char *words)
     return armed;
 }
 
-static void a_heartbeat_says_whether_the_watchdog_runs(void **state)
+static void a_heartbeat_says_whether_the_watchdog_runs(void **)
 {
-    (void)state;
     assert_true(reports_armed("quorate lock=mine unsaid armed renewed=500 vm:1=started/1/run"));
     assert_false(reports_armed("quorate lock=mine unsaid renewed=500 vm:1=started/1/run"));
     assert_true(
@@ -601,7 +590,7 @@ static bool reports_unwatched(const char *situation)
     return heartbeat->unwatched;
 }
 
-static void a_heartbeat_says_unwatched_until_the_watchdog_runs(ATL_UNUSED void **state)
+static void a_heartbeat_says_unwatched_until_the_watchdog_runs(void **)
 {
     assert_true(reports_unwatched(DUE "pair vm:1=started/1/run"));
     assert_true(reports_unwatched("quorate pair vm:1=started/1/run"));
@@ -612,9 +601,8 @@ static void a_heartbeat_says_unwatched_until_the_watchdog_runs(ATL_UNUSED void *
     assert_false(reports_unwatched(DUE "unwatched vm:1=started/1/run"));
 }
 
-static void the_horizon_never_shrinks_while_the_watchdog_runs(void **state)
+static void the_horizon_never_shrinks_while_the_watchdog_runs(void **)
 {
-    (void)state;
     struct given given;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     parse_situation(&given, "quorate lock=run vm:1=started/1/run");
@@ -658,9 +646,8 @@ static uint32_t written_reset_ms(const char *situation)
     return reset_ms;
 }
 
-static void the_lock_states_the_time_of_the_device_before_a_guest_starts(void **state)
+static void the_lock_states_the_time_of_the_device_before_a_guest_starts(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"quorate lock=mine unsaid renewed=0 attempted=0 reset=2000 vm:1=request_start/1/here", "arm"},
         {"quorate lock=mine unsaid renewed=0 attempted=0 reset=6000 vm:1=request_start/1/here", ""},
@@ -681,18 +668,16 @@ static uint32_t proof_timeout_ms(const char *situation)
     return lrm_round(&given.view, &arena)->timeout_ms;
 }
 
-static void a_single_node_proves_its_device_only_for_a_resource(void **state)
+static void a_single_node_proves_its_device_only_for_a_resource(void **)
 {
-    (void)state;
     assert_int_equal(proof_timeout_ms("quorate"), 2000);
     assert_int_equal(proof_timeout_ms("quorate tick=3000"), 12000);
     assert_int_equal(proof_timeout_ms("quorate alone"), 0);
     assert_int_equal(proof_timeout_ms("quorate alone vm:1=request_start/1/here"), 2000);
 }
 
-static void it_does_not_end_before_the_watchdog_has_stopped(void **state)
+static void it_does_not_end_before_the_watchdog_has_stopped(void **)
 {
-    (void)state;
     static const struct row rows[] = {
         {"order=stop renewed=300", "finished"},
         {"order=stop renewed=300 disarming", ""},
@@ -706,9 +691,8 @@ static void it_does_not_end_before_the_watchdog_has_stopped(void **state)
     check_cases(rows, ATL_COUNT(rows), false);
 }
 
-static void it_runs_at_most_64_starts(void **state)
+static void it_runs_at_most_64_starts(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct given given;
     Atoll__Ha__V1__LocalResource *many[100];

@@ -20,53 +20,35 @@ uint64_t lrm_now_ms(void)
     return now_ms;
 }
 
-void lrm_wake(struct lrm *lrm)
+void lrm_wake(struct lrm *)
 {
-    (void)lrm;
 }
 
-struct atl_call *atl_bus_call_packed(struct atl_bus *bus, const struct atl_rpc *rpc, const void *input,
-                                     size_t size, const struct atl_call_options *options, atl_reply_fn *fn,
-                                     void *user)
+struct atl_call *atl_bus_call_packed(struct atl_bus *, const struct atl_rpc *, const void *, size_t,
+                                     const struct atl_call_options *, atl_reply_fn *fn, void *)
 {
-    (void)bus;
-    (void)rpc;
-    (void)input;
-    (void)size;
-    (void)options;
-    (void)user;
     answer = fn;
     return NULL;
 }
 
-const struct atl_file *atl_tree_cache_get(const struct atl_tree_cache *tree_cache, const char *path)
+const struct atl_file *atl_tree_cache_get(const struct atl_tree_cache *, const char *)
 {
-    (void)tree_cache;
-    (void)path;
     return NULL;
 }
 
-bool atl_tree_cache_reach(struct atl_tree_cache *tree_cache, struct atl_revision revision)
+bool atl_tree_cache_reach(struct atl_tree_cache *, struct atl_revision revision)
 {
-    (void)tree_cache;
     return atl_revision_reached(copy, revision);
 }
 
-bool atl_log_wants(enum atl_level level)
+bool atl_log_wants(enum atl_level)
 {
-    (void)level;
     return false;
 }
 
-void atl_log_at(const struct atl_log_source *source, enum atl_level level, const char *event,
-                const struct atl_log_field *fields, size_t count, const char *format, ...)
+void atl_log_at(const struct atl_log_source *, enum atl_level, const char *, const struct atl_log_field *,
+                size_t, const char *, ...)
 {
-    (void)source;
-    (void)level;
-    (void)event;
-    (void)fields;
-    (void)count;
-    (void)format;
 }
 
 /* Sends a transaction that acquires or renews the lock, and delivers the reply after the given delay. */
@@ -94,11 +76,10 @@ static void when_sent(struct lrm *lrm, const char *action, uint64_t later_ms, en
     answer(&(const struct atl_reply){.code = code, .output = &reply.base}, lrm);
 }
 
-static void a_renewal_counts_from_when_it_was_sent(void **state)
+static void a_renewal_counts_from_when_it_was_sent(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct lrm lrm = {.node = "n1", .incarnation = 7};
-    (void)state;
     now_ms = 100000;
     when_sent(&lrm, "acquire", 400, ATL_OK);
     assert_int_equal(lrm.lock.renewed_ms, 100000);

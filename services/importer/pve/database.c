@@ -20,9 +20,8 @@ static const char query[] =
     " SELECT path || name, data, name FROM tree LEFT JOIN folder ON parent = folder.inode"
     " WHERE type != ?1 AND tree.inode != 0";
 
-static int interrupt_query(void *user)
+static int interrupt_query(void *)
 {
-    (void)user;
     return 1;
 }
 

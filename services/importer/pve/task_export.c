@@ -6,9 +6,8 @@
 #include "io/fs.h"
 #include "pve/worker.h"
 
-static la_ssize_t add_block(struct archive *archive, void *user, const void *bytes, size_t size)
+static la_ssize_t add_block(struct archive *, void *user, const void *bytes, size_t size)
 {
-    (void)archive;
     atl_buf_add(user, bytes, size);
     return (la_ssize_t)size;
 }

@@ -7,9 +7,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static enum atl_code answer(void *user, const char *path, json_object **ret_data, struct atl_error *err)
+static enum atl_code answer(void *user, const char *path, json_object **ret_data, struct atl_error *)
 {
-    (void)err;
     *ret_data = json_object_get(atl_json_get(user, path));
     return ATL_OK;
 }

@@ -40,7 +40,7 @@ void import_rig_done(struct import_rig *rig)
 }
 
 static enum atl_code list_fact(void *user, const struct importer_fact_query *query, struct atl_list *names,
-                               struct atl_error *err)
+                               struct atl_error *)
 {
     static const char *const facts[] = {
         [IMPORTER_CPUS] = "host qemu64 EPYC-Milan EPYC-Milan-v1 x86-64-v2-AES",
@@ -49,7 +49,6 @@ static enum atl_code list_fact(void *user, const struct importer_fact_query *que
         [IMPORTER_STORES] = "main",
         [IMPORTER_STORAGES] = "local",
         [IMPORTER_VOLUMES] = "nas:100/vm-100-disk-0.raw"};
-    (void)err;
     *names = atl_list_from_text(facts[query->fact], user);
     return ATL_OK;
 }

@@ -11,9 +11,8 @@ static void assert_refused(enum atl_code code, const struct atl_error *err, cons
         fail_msg("expected '%s', got '%s'", cause, err->text);
 }
 
-static void only_a_flat_file_beside_its_descriptor_is_a_disk(void **state)
+static void only_a_flat_file_beside_its_descriptor_is_a_disk(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"RW 8 SESPARSE \"a-sesparse.vmdk\"\nparentFileNameHint=\"a.vmdk\"", "snapshot"},
         {"parentCID=12345678\nRW 8 VMFS \"a-flat.vmdk\"", "snapshot"},
@@ -37,9 +36,8 @@ static void only_a_flat_file_beside_its_descriptor_is_a_disk(void **state)
     }
 }
 
-static void an_unclear_vmx_file_is_refused(void **state)
+static void an_unclear_vmx_file_is_refused(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"memSize = \"1\"\nMEMSIZE = \"2\"", "lines 1 and 2"},
         {"memSize = \"4 GB\"", "memsize must be a number"},
@@ -56,9 +54,8 @@ static void an_unclear_vmx_file_is_refused(void **state)
     }
 }
 
-static void a_vmx_file_names_its_persistent_memory_and_its_floppy_image(void **state)
+static void a_vmx_file_names_its_persistent_memory_and_its_floppy_image(void **)
 {
-    (void)state;
     static const char text[] = "memSize = \"64\"\nnvdimm0:0.present = \"TRUE\"\nfloppy0.present = \"TRUE\"\n"
                                "floppy1.present = \"TRUE\"\nfloppy1.fileType = \"file\"";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -70,9 +67,8 @@ static void a_vmx_file_names_its_persistent_memory_and_its_floppy_image(void **s
     assert_string_equal(machine.warnings[1]->key, "floppy1");
 }
 
-static void a_manifest_has_several_spellings(void **state)
+static void a_manifest_has_several_spellings(void **)
 {
-    (void)state;
     static const char text[] = "SHA1(a.ovf)= da39a3ee5e6b4b0d3255bfef95601890afd80709\r\n\r\n"
                                "SHA1 (./a (1).vmdk) = DA39A3EE5E6B4B0D3255BFEF95601890AFD8070A";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

@@ -38,7 +38,7 @@ static void interrupt_move(struct import_rig *rig, Atoll__Import__V1__MoveNote n
                      ATL_OK);
 }
 
-static void old_spellings_are_converted(void **state)
+static void old_spellings_are_converted(void **)
 {
     static const char *const cases[][3] = {
         {VM "machine: type=pc-q35-10.1+pve2,viommu=intel\n", VM_HERE, "pc-q35-7.2,viommu=intel"},
@@ -81,7 +81,6 @@ static void old_spellings_are_converted(void **state)
          "}]}}}",
          "priv/tfa/a@pve", "\"credential\":\"AQID\""},
     };
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
         import_rig_init(&rig, "==> storage.cfg\ndir: local\n\tpath /here\n");
@@ -92,10 +91,9 @@ static void old_spellings_are_converted(void **state)
     }
 }
 
-static void nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster(void **state)
+static void nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(
         &rig, "==> " VM_HERE
               "\nname: ours\n==> user.cfg\nuser:a@pve:1:0::::::7:\npool:p::::\n==> priv/shadow.cfg\na:ours:\n"
@@ -111,10 +109,9 @@ static void nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster(voi
     assert_has(report, "warning user.cfg:1: user 'a@pve' exists here");
 }
 
-static void a_user_of_this_cluster_gets_only_the_fields_that_it_lacks(void **state)
+static void a_user_of_this_cluster_gets_only_the_fields_that_it_lacks(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "==> user.cfg\nuser:a@pve:1:0:::::::\nuser:b@pve:1:0:::b@here.invalid::::\n");
     const char *report =
         plan(&rig, "==> user.cfg\nuser:b@pve:1:0:Bo::b@there.invalid:::\n==> notifications.cfg\n"
@@ -129,12 +126,11 @@ static void a_user_of_this_cluster_gets_only_the_fields_that_it_lacks(void **sta
     assert_null(strstr(report, "mail-to-root"));
 }
 
-static void an_import_neither_begins_nor_ends_the_filtering_of_a_guest(void **state)
+static void an_import_neither_begins_nor_ends_the_filtering_of_a_guest(void **)
 {
     static const char guest[] =
         "==> nodes/pve1/qemu-server/100.conf\n"
         "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1\n==> firewall/100.fw\n[OPTIONS]\nenable: 1\n";
-    (void)state;
     for (int is_on = 0; is_on <= 1; is_on++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
         import_rig_init(&rig, "");
@@ -149,14 +145,13 @@ static void an_import_neither_begins_nor_ends_the_filtering_of_a_guest(void **st
     }
 }
 
-static void imported_zones_stay_routed_to_each_other(void **state)
+static void imported_zones_stay_routed_to_each_other(void **)
 {
     static const char files[] = "==> sdn/zones.cfg\nsimple: ann\n\nsimple: ben\n==> sdn/subnets.cfg\n"
                                 "subnet: ann-10.1.0.0-24\n\tvnet aa\n\tgateway 10.1.0.1\n\n"
                                 "subnet: ben-10.2.0.0-24\n\tvnet bb\n\tgateway 10.2.0.1\n"
                                 "==> firewall/cluster.fw\n[RULES]\nIN DROP\n";
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "");
     (void)plan(&rig, files);
     assert_has(text_of(&rig, "firewall/cluster.fw"), "IN DROP\nFORWARD ACCEPT -source +dc/imported-zones");
@@ -165,11 +160,10 @@ static void imported_zones_stay_routed_to_each_other(void **state)
     assert_int_equal(rig.changes.count, 0);
 }
 
-static void an_imported_guest_of_a_pool_keeps_its_vlans(void **state)
+static void an_imported_guest_of_a_pool_keeps_its_vlans(void **)
 {
     static const char files[] = VM "==> user.cfg\npool:shop::100::\n";
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "");
     (void)plan(&rig, files);
     const char *guest = text_of(&rig, VM_HERE);
@@ -180,10 +174,9 @@ static void an_imported_guest_of_a_pool_keeps_its_vlans(void **state)
     assert_int_equal(rig.changes.count, 0);
 }
 
-static void a_backup_key_is_never_lost_or_replaced(void **state)
+static void a_backup_key_is_never_lost_or_replaced(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "==> storage.cfg\npbs: v\n\tserver s\n==> priv/storage/v.enc\nours");
     (void)plan(&rig, "==> storage.cfg\npbs: v\n\tserver s\n==> priv/storage/v.enc\ntheirs");
     assert_int_equal(rig.changes.count, 1);
@@ -191,11 +184,10 @@ static void a_backup_key_is_never_lost_or_replaced(void **state)
     assert_string_equal((const char *)rig.changes.changes[0].new->bytes, "theirs");
 }
 
-static void every_faulty_line_is_reported(void **state)
+static void every_faulty_line_is_reported(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     const char *files = VM;
-    (void)state;
     import_rig_init(&rig, "");
     for (int i = 0; i < 99; i++)
         files = atl_arena_format(&rig.arena, "%sodd%d: 1\n", files, i);
@@ -205,12 +197,11 @@ static void every_faulty_line_is_reported(void **state)
                "warning nodes/pve1/lxc/101.conf:0: the guest has no settings");
 }
 
-static void a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest(void **state)
+static void a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     Atoll__Start__V1__Finding fault = pb_start_finding();
     size_t count = 0;
-    (void)state;
     import_rig_init(&rig, "");
     pb_import_import_request_set_token(&rig.request, "a@pve!b=c");
     (void)plan(&rig,
@@ -230,11 +221,10 @@ static void a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest
     assert_has(importer_first_error(rig.plan), "VM 100 cannot start here: serial0: missing");
 }
 
-static void a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back(void **state)
+static void a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back(void **)
 {
 #define UUID "smbios1: uuid=aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee\n"
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "==> nodes/n2/qemu-server/900.conf\n" UUID);
     pb_import_import_request_set_token(&rig.request, "a@pve!b=c");
     const char *report =
@@ -250,11 +240,10 @@ static void a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back(v
     assert_null(strstr(report, "if VM 100 runs"));
 }
 
-static void an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not(void **state)
+static void an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     struct atl_list warnings = {0};
-    (void)state;
     import_rig_init(
         &rig, "==> storage.cfg\nzfspool: tank\n\tpool tank\n\nnfs: nas\n\tsnapshot-as-volume-chain 1\n"
               "==> firewall/100.fw\n[RULES]\nIN ACCEPT # [id=r1234abc]\nIN DROP # why [id=r1234abd]\n"
@@ -281,11 +270,10 @@ static void an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not(void 
         assert_has(warnings.items[i], unusable[i]);
 }
 
-static void an_export_keeps_volumes_in_backups_and_interfaces_filtered(void **state)
+static void an_export_keeps_volumes_in_backups_and_interfaces_filtered(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     struct atl_list warnings = {0};
-    (void)state;
     import_rig_init(&rig, "==> .state/format\n6\n==> firewall/101.fw\n[OPTIONS]\nenable: 1\n"
                           "==> nodes/n1/lxc/101.conf\nmp0: tank:a,mp=/a\nmp1: tank:b,mp=/b,backup=0\n"
                           "mp2: /srv,mp=/c\nnet0: name=eth0\nnet1: name=eth1,firewall=0\n"
@@ -314,10 +302,9 @@ static void an_export_keeps_volumes_in_backups_and_interfaces_filtered(void **st
     assert_has(plan(&off, exported), "error firewall/100.fw:0: these rules filter on the source");
 }
 
-static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
+static void a_newer_copy_updates_a_guest_only_while_it_waits(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "");
     (void)plan(&rig, VM "cores: 2\n");
     (void)plan(&rig, VM "cores: 3\n");
@@ -327,7 +314,7 @@ static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
     assert_null(strstr(text_of(&rig, VM_HERE), "lock"));
 }
 
-static void a_second_plan_completes_an_import_that_stopped_after_any_file(void **state)
+static void a_second_plan_completes_an_import_that_stopped_after_any_file(void **)
 {
     static const char files[] =
         VM "scsi0: v:100/vm-100-disk-0.raw\n==> storage.cfg\ncifs: v\n\tserver s\n==> "
@@ -339,7 +326,6 @@ static void a_second_plan_completes_an_import_that_stopped_after_any_file(void *
            "==> firewall/cluster.fw\n[OPTIONS]\nenable: 1\n==> firewall/100.fw\n[RULES]\n==> "
            "sdn/zones.cfg\nsimple: zz\n";
     IMPORT_RIG_AT_EXIT struct import_rig whole;
-    (void)state;
     import_rig_init(&whole, "");
     (void)plan(&whole, files);
     const char *stored = "";
@@ -357,12 +343,11 @@ static void a_second_plan_completes_an_import_that_stopped_after_any_file(void *
     }
 }
 
-static void a_move_finds_its_note_under_another_name_of_the_source(void **state)
+static void a_move_finds_its_note_under_another_name_of_the_source(void **)
 {
     static const char *const cases[][2] = {
         {"net0: virtio=BC:24:11:00:00:01\n", "moves to node 'n1'"},
         {"net0: virtio=BC:24:11:00:00:02\n", "is locked (migrate) on the source"}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
         Atoll__Import__V1__MoveNote note = pb_import_move_note();
@@ -375,12 +360,11 @@ static void a_move_finds_its_note_under_another_name_of_the_source(void **state)
     }
 }
 
-static void a_resumed_move_removes_its_backups(void **state)
+static void a_resumed_move_removes_its_backups(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     Atoll__Import__V1__MoveNote note = pb_import_move_note();
     size_t count = 0;
-    (void)state;
     import_rig_init(&rig, "==> " VM_HERE "\nnet0: virtio=BC:24:11:00:00:01\n");
     pb_import_move_note_set_text(&note, text_of(&rig, VM_HERE));
     pb_import_move_note_set_store(&note, "main");
@@ -393,10 +377,9 @@ static void a_resumed_move_removes_its_backups(void **state)
     assert_string_equal(importer_store(rig.plan), "main");
 }
 
-static void a_guest_gets_no_claim_of_a_removed_file(void **state)
+static void a_guest_gets_no_claim_of_a_removed_file(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig,
                     "==> .state/unlinked/100\n==> firewall/100.fw\n[RULES]\nIN ACCEPT\n"
                     "==> user.cfg\nuser:a@pve:1:0::::::\npool:old::100::\nacl:1:/vms/100:a@pve:PVEAdmin:\n");
@@ -410,21 +393,19 @@ static void a_guest_gets_no_claim_of_a_removed_file(void **state)
     assert_null(strstr(text_of(&rig, "user.cfg"), "PVEAdmin"));
 }
 
-static void the_plan_warns_about_the_id_of_a_deleted_guest(void **state)
+static void the_plan_warns_about_the_id_of_a_deleted_guest(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "==> retired/100\ntime: 5\nstorages: vault\n");
     assert_has(plan(&rig, VM), "backups or volumes on vault; whoever gets rights on VM 100 later");
     assert_has(text_of(&rig, "retired/100"), "time: 5");
 }
 
-static void an_import_after_a_cancellation_applies_the_pending_sdn(void **state)
+static void an_import_after_a_cancellation_applies_the_pending_sdn(void **)
 {
     static const char files[] = VM "==> sdn/zones.cfg\nsimple: zz\n";
     IMPORT_RIG_AT_EXIT struct import_rig rig;
     IMPORT_RIG_AT_EXIT struct import_rig applied;
-    (void)state;
     import_rig_init(&rig, "");
     (void)plan(&rig, files);
     assert_int_equal(importer_cancel(&rig.tree, &rig.changes, NULL), ATL_OK);
@@ -435,7 +416,7 @@ static void an_import_after_a_cancellation_applies_the_pending_sdn(void **state)
     assert_null(strstr(text_of(&applied, CONFIG_HOLDS_PATH), "sdn"));
 }
 
-static void permissions_reach_the_other_side_only_on_request(void **state)
+static void permissions_reach_the_other_side_only_on_request(void **)
 {
     static const char files[] =
         VM "==> user.cfg\nuser:b@pve:1:0::::::\npool:p::::\npool:q::100::\npool:r::::\n"
@@ -448,7 +429,6 @@ static void permissions_reach_the_other_side_only_on_request(void **state)
     static const char *const findings[] = {
         "pool 'p' exists here with other members", "pool 'q' has other permissions here",
         "group 'g' has other permissions here", "group 'h' has other members here"};
-    (void)state;
     for (int shares = 0; shares < 2; shares++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
         import_rig_init(&rig, here);
@@ -467,9 +447,8 @@ static void permissions_reach_the_other_side_only_on_request(void **state)
     assert_null(strstr(plan(&empty, files), "also appl"));
 }
 
-static void a_move_may_join_the_pool_that_has_the_permissions_of_its_source(void **state)
+static void a_move_may_join_the_pool_that_has_the_permissions_of_its_source(void **)
 {
-    (void)state;
     for (int is_same = 0; is_same < 2; is_same++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
         import_rig_init(&rig,
@@ -483,10 +462,9 @@ static void a_move_may_join_the_pool_that_has_the_permissions_of_its_source(void
     }
 }
 
-static void permissions_follow_the_bridge_map(void **state)
+static void permissions_follow_the_bridge_map(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    (void)state;
     import_rig_init(&rig, "==> sdn/vnets.cfg\nvnet: inner\n\tzone lab\n");
     pb_import_import_request_set_bridge_map(&rig.request, "vmbr1:vmbr0,vmbr2:inner");
     (void)plan(
@@ -498,14 +476,13 @@ static void permissions_follow_the_bridge_map(void **state)
     assert_has(text_of(&rig, "user.cfg"), ":/sdn/zones/localnetwork/vmbr10:");
 }
 
-static void a_huge_file_is_refused_before_it_is_parsed(void **state)
+static void a_huge_file_is_refused_before_it_is_parsed(void **)
 {
     static const char *const cases[][3] = {{"storage.cfg", "\n", "more than 5000000 lines"},
                                            {"user.cfg", "\r", "more than 5000000 lines"},
                                            {"user.cfg", "#", "is too large"},
                                            {"firewall/cluster.fw", "#", "is too large"}};
     const size_t size = 8 << 20;
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
         import_rig_init(&rig, "");
@@ -516,7 +493,7 @@ static void a_huge_file_is_refused_before_it_is_parsed(void **state)
     }
 }
 
-static void a_byte_order_mark_changes_nothing(void **state)
+static void a_byte_order_mark_changes_nothing(void **)
 {
     static const char *const files[][2] = {{"nodes/pve1/qemu-server/100.conf", "name: web\n"},
                                            {"storage.cfg", "dir: d\n\tpath /d\n"},
@@ -533,7 +510,6 @@ static void a_byte_order_mark_changes_nothing(void **state)
     IMPORT_RIG_AT_EXIT struct import_rig plain;
     IMPORT_RIG_AT_EXIT struct import_rig marked;
     const char *texts[2] = {"", ""};
-    (void)state;
     import_rig_init(&plain, "");
     import_rig_init(&marked, "");
     for (size_t i = 0; i < 2 * ATL_COUNT(files); i++)
@@ -545,7 +521,7 @@ static void a_byte_order_mark_changes_nothing(void **state)
                             (const char *)plain.tree.files[i]->bytes);
 }
 
-static void no_user_gets_the_volumes_of_a_deleted_guest(void **state)
+static void no_user_gets_the_volumes_of_a_deleted_guest(void **)
 {
     static const struct {
         const char *record, *users;
@@ -554,7 +530,6 @@ static void no_user_gets_the_volumes_of_a_deleted_guest(void **state)
                  {"guest: type=qemu&time=5\n", "acl:1:/vms/100:b@pve:PVEVMUser:\n", true},
                  {"owners: a@pve\n", "", false},
                  {"", "pool:p::100::\n", false}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_FREE_AT_EXIT char *here = atl_format("==> retired/100\nstorages: vault\n%s", cases[i].record);
         ATL_FREE_AT_EXIT char *files =

@@ -44,10 +44,9 @@ static enum atl_code save_account(struct atl_oneshot *call, const struct atl_fil
     return atl_oneshot_write(call, file, text.data, err);
 }
 
-static enum atl_code list_accounts(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *in,
+static enum atl_code list_accounts(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *,
                                    struct atl_error *err)
 {
-    (void)in;
     struct atl_file *files = NULL;
     size_t count = 0;
     ATL_TRY(atl_oneshot_list(call, FOLDER, &files, &count, err));
@@ -112,10 +111,8 @@ static enum atl_code get_meta(struct atl_oneshot *call, const Atoll__Certificate
 }
 
 static enum atl_code list_directories(struct atl_oneshot *call,
-                                      const Atoll__Certificate__V1__ClusterRequest *in, struct atl_error *err)
+                                      const Atoll__Certificate__V1__ClusterRequest *, struct atl_error *)
 {
-    (void)in;
-    (void)err;
     static const char *const known[][2] = {
         {"Let's Encrypt V2", NODE_LETS_ENCRYPT},
         {"Let's Encrypt V2 Staging", "https://acme-staging-v02.api.letsencrypt.org/directory"}};

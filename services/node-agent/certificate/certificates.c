@@ -4,10 +4,9 @@
 #include "io/fs.h"
 #include "pure/formats/lines.h"
 
-static enum atl_code list_certificates(struct atl_oneshot *call,
-                                       const Atoll__Certificate__V1__NodeRequest *in, struct atl_error *err)
+static enum atl_code list_certificates(struct atl_oneshot *call, const Atoll__Certificate__V1__NodeRequest *,
+                                       struct atl_error *err)
 {
-    (void)in;
     struct atl_file file;
     ATL_TRY(atl_oneshot_read(call, NODE_AUTHORITY, &file, err));
 
@@ -69,10 +68,9 @@ static enum atl_code upload(struct atl_oneshot *call, const Atoll__Certificate__
     return ATL_OK;
 }
 
-static enum atl_code delete_custom(struct atl_oneshot *call, const Atoll__Certificate__V1__DeleteRequest *in,
+static enum atl_code delete_custom(struct atl_oneshot *call, const Atoll__Certificate__V1__DeleteRequest *,
                                    struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     ATL_TRY(node_lock_certificates(call, &lock, err));
     return node_restore_own(call, err);
@@ -96,10 +94,9 @@ static enum atl_code issue(struct atl_oneshot *call, const Atoll__Certificate__V
     return ATL_OK;
 }
 
-static enum atl_code get_authority(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *in,
+static enum atl_code get_authority(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *,
                                    struct atl_error *err)
 {
-    (void)in;
     struct atl_file file;
     ATL_TRY(atl_oneshot_read(call, NODE_AUTHORITY, &file, err));
     if (file.size == 0)

@@ -24,10 +24,9 @@ static int listen_at(const void *address, socklen_t size)
     return -1;
 }
 
-static void on_end(const struct atl_process_end *end, void *user)
+static void on_end(const struct atl_process_end *, void *user)
 {
     struct node_responder *responder = user;
-    (void)end;
     responder->process = NULL;
     responder->has_ended = true;
 }

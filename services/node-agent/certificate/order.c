@@ -163,9 +163,8 @@ static enum atl_code fetch_certificate(struct order *order, const char *url, str
     return ATL_OK;
 }
 
-static enum atl_code order_certificate(struct atl_oneshot *call, const void *input, struct atl_error *err)
+static enum atl_code order_certificate(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
-    (void)input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct order order = {0};
     struct node_pair pair;
@@ -212,18 +211,16 @@ static enum atl_code check_renewal(struct atl_oneshot *call, const Atoll__Certif
     return plan_order(call, &order, err);
 }
 
-static enum atl_code check_revocation(struct atl_oneshot *call, const Atoll__Certificate__V1__NodeRequest *in,
+static enum atl_code check_revocation(struct atl_oneshot *call, const Atoll__Certificate__V1__NodeRequest *,
                                       struct atl_error *err)
 {
-    (void)in;
     const Atoll__Certificate__V1__Certificate *active = NULL;
     return read_ordered(call, &active, err);
 }
 
-static enum atl_code revoke_certificate(struct atl_oneshot *call,
-                                        const Atoll__Certificate__V1__NodeRequest *in, struct atl_error *err)
+static enum atl_code revoke_certificate(struct atl_oneshot *call, const Atoll__Certificate__V1__NodeRequest *,
+                                        struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     const Atoll__Certificate__V1__Certificate *active = NULL;
     Atoll__Node__V1__NodeConfig *config = NULL;
@@ -244,10 +241,9 @@ static enum atl_code revoke_certificate(struct atl_oneshot *call,
                : code;
 }
 
-static enum atl_code check_certificates(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code check_certificates(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                         struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     const Atoll__Certificate__V1__Certificate *active = NULL;
     call->skips_task = true;

@@ -131,11 +131,9 @@ static void add_challenge(struct atl_oneshot *call, Atoll__Certificate__V1__Chal
     pb_certificate_challenge_list_add_entry(list, call->arena, NULL, row);
 }
 
-static enum atl_code list_challenges(struct atl_oneshot *call,
-                                     const Atoll__Certificate__V1__ClusterRequest *in, struct atl_error *err)
+static enum atl_code list_challenges(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *,
+                                     struct atl_error *)
 {
-    (void)in;
-    (void)err;
     Atoll__Certificate__V1__ChallengeList *list = pb_certificate_challenge_list_new(call->arena);
     const struct atl_list apis = node_list_dns_apis(call);
     add_challenge(call, list, "nsupdate", "DNS update (RFC 2136)", nsupdate_schema);

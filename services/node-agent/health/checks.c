@@ -315,10 +315,8 @@ bool node_is_own_service(const char *name)
     return strchr(name, '-') != NULL && !atl_text_begins(name, "systemd-") && !atl_text_begins(name, "pve-");
 }
 
-static enum atl_code check_services(struct atl_oneshot *call, struct node_checks *checks,
-                                    struct atl_error *err)
+static enum atl_code check_services(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *)
 {
-    (void)err;
     const Atoll__Node__V1__ServiceList *services = node_list_services(call);
     for (size_t i = 0; i < services->n_entry; i++) {
         const Atoll__Node__V1__Service *row = services->entry[i];
@@ -335,9 +333,8 @@ static enum atl_code check_services(struct atl_oneshot *call, struct node_checks
 }
 
 static enum atl_code check_notifications(struct atl_oneshot *call, struct node_checks *checks,
-                                         struct atl_error *err)
+                                         struct atl_error *)
 {
-    (void)err;
     size_t count = 0;
     const struct node_queued *all = node_read_queue(call, NODE_QUEUE, &count);
     struct atl_list targets = {0};
@@ -357,9 +354,8 @@ static enum atl_code check_notifications(struct atl_oneshot *call, struct node_c
 }
 
 static enum atl_code check_repositories(struct atl_oneshot *call, struct node_checks *checks,
-                                        struct atl_error *err)
+                                        struct atl_error *)
 {
-    (void)err;
     node_judge_repositories(&checks->own, node_list_repositories(call));
     return ATL_OK;
 }

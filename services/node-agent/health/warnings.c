@@ -56,10 +56,9 @@ static enum atl_code store(struct atl_oneshot *call, const char *name, const str
     return atl_oneshot_write_message(call, &file, &list->base, err);
 }
 
-static enum atl_code update_warnings(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code update_warnings(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                      struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     ATL_TRY(node_lock(call, "warnings", ATL_MINUTE, &lock, err));
     const struct node_checks checks =
@@ -70,11 +69,9 @@ static enum atl_code update_warnings(struct atl_oneshot *call, const Atoll__Node
     return checks.leads ? store(call, ATL_WARNINGS_OF_CLUSTER, &checks.cluster, err) : ATL_OK;
 }
 
-static enum atl_code examine(struct atl_oneshot *call, const Atoll__Node__V1__DoctorRequest *in,
-                             struct atl_error *err)
+static enum atl_code examine(struct atl_oneshot *call, const Atoll__Node__V1__DoctorRequest *,
+                             struct atl_error *)
 {
-    (void)in;
-    (void)err;
     const struct node_checks checks = node_run_checks(call, true);
     Atoll__Node__V1__DoctorReply *reply = pb_node_doctor_reply_new(call->arena);
     for (size_t i = 0; i < checks.own.count; i++)

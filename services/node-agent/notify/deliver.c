@@ -270,10 +270,9 @@ static enum atl_code run_pass(struct pass *pass, struct atl_error *err)
     }
 }
 
-static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                              struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct pass pass = {.call = call, .wait = atl_wait_begin(8 * ATL_MINUTE, 0)};
     ATL_TRY(node_lock(call, "deliveries", ATL_MINUTE, &lock, err));

@@ -45,10 +45,9 @@ static void hide_secrets(const struct atl_oneshot *call, Atoll__Notification__V1
         node_mask_passwords(entry, call->arena);
 }
 
-static enum atl_code list_entries(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *in,
+static enum atl_code list_entries(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *,
                                   struct atl_error *err)
 {
-    (void)in;
     struct node_entries entries;
     ATL_TRY(node_read_entries(call, &entries, err));
 
@@ -63,10 +62,9 @@ static enum atl_code list_entries(struct atl_oneshot *call, const Atoll__Notific
     return ATL_OK;
 }
 
-static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *in,
+static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *,
                                   struct atl_error *err)
 {
-    (void)in;
     struct node_entries entries;
     ATL_TRY(node_read_entries(call, &entries, err));
 
@@ -165,11 +163,9 @@ static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notifica
     return ATL_OK;
 }
 
-static enum atl_code list_fields(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *in,
-                                 struct atl_error *err)
+static enum atl_code list_fields(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *,
+                                 struct atl_error *)
 {
-    (void)in;
-    (void)err;
     Atoll__Notification__V1__FieldList *list = pb_notification_field_list_new(call->arena);
     for (const char *const *name = node_field_names; *name != NULL; name++) {
         Atoll__Notification__V1__FieldRow *row = pb_notification_field_row_new(call->arena);
@@ -203,10 +199,8 @@ static enum atl_code add_jobs(struct atl_oneshot *call, Atoll__Notification__V1_
 }
 
 static enum atl_code list_field_values(struct atl_oneshot *call,
-                                       const Atoll__Notification__V1__ClusterRequest *in,
-                                       struct atl_error *err)
+                                       const Atoll__Notification__V1__ClusterRequest *, struct atl_error *err)
 {
-    (void)in;
     static const char folder[] = ".state/key/";
     struct atl_file *nodes = NULL;
     size_t count = 0;

@@ -36,19 +36,16 @@ static enum atl_code send_own(struct atl_oneshot *call, const Atoll__Notificatio
     return notify(call, &message, err);
 }
 
-static enum atl_code retry(struct atl_oneshot *call, const Atoll__Notification__V1__NodeRequest *in,
+static enum atl_code retry(struct atl_oneshot *call, const Atoll__Notification__V1__NodeRequest *,
                            struct atl_error *err)
 {
-    (void)in;
     ask_for_delivery(call);
     return node_write_file(node_state_path(call, NODE_RETRY), "", 0600, err);
 }
 
-static enum atl_code list_deliveries(struct atl_oneshot *call, const Atoll__Notification__V1__NodeRequest *in,
-                                     struct atl_error *err)
+static enum atl_code list_deliveries(struct atl_oneshot *call, const Atoll__Notification__V1__NodeRequest *,
+                                     struct atl_error *)
 {
-    (void)in;
-    (void)err;
     static const char *const folders[] = {NODE_QUEUE, NODE_HISTORY};
     Atoll__Notification__V1__DeliveryList *list = pb_notification_delivery_list_new(call->arena);
     size_t capacity = 0;

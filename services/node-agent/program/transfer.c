@@ -8,7 +8,7 @@
 #include "program/http.h"
 #include "pure/codec/pack.h"
 
-static enum atl_code check_address(const struct atl_ip *address, ATL_UNUSED void *user, struct atl_error *err)
+static enum atl_code check_address(const struct atl_ip *address, void *, struct atl_error *err)
 {
     if (!node_is_internal_address(address->bytes, sizeof address->bytes))
         return ATL_OK;

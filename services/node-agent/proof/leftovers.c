@@ -244,10 +244,9 @@ static enum atl_code list_own_files(struct atl_oneshot *call, struct atl_file **
     return ATL_OK;
 }
 
-static enum atl_code check_leftovers(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code check_leftovers(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                      struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct atl_file *files = NULL;
     size_t count = 0;
@@ -292,10 +291,9 @@ static enum atl_code tidy_file(struct atl_oneshot *call, struct atl_file *file, 
     return is_last ? atl_oneshot_write(call, file, NULL, err) : ATL_OK;
 }
 
-static enum atl_code remove_leftovers(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code remove_leftovers(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                       struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct atl_file *files = NULL;
     size_t count = 0;

@@ -69,10 +69,9 @@ static enum atl_code list_addresses(Atoll__Cluster__V1__ProofNode *node, struct 
     return ATL_OK;
 }
 
-static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofNodeRequest *in,
+static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofNodeRequest *,
                                    struct atl_error *err)
 {
-    (void)in;
     const Atoll__Node__V1__GetStatusReply *status = NULL;
     Atoll__Node__V1__GetStatusRequest request = pb_node_get_status_request();
     pb_node_get_status_request_set_node(&request, call->node);

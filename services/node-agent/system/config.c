@@ -147,11 +147,9 @@ static enum atl_code send_wake(struct atl_oneshot *call, const Atoll__Node__V1__
     return ATL_OK;
 }
 
-static enum atl_code refuse_key(struct atl_oneshot *call, const Atoll__Node__V1__SetSubscriptionRequest *in,
+static enum atl_code refuse_key(struct atl_oneshot *, const Atoll__Node__V1__SetSubscriptionRequest *,
                                 struct atl_error *err)
 {
-    (void)call;
-    (void)in;
     return atl_fail(err, ATL_E_INVALID, "key", "Atoll needs no subscription and accepts no key");
 }
 

@@ -16,10 +16,9 @@
 #define RESOLVED_FOLDER "/etc/systemd/resolved.conf.d"
 #define LOCK_TIMEOUT    (10 * ATL_SECOND)
 
-static enum atl_code get_hosts(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code get_hosts(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                struct atl_error *err)
 {
-    (void)in;
     Atoll__Node__V1__GetHostsReply *reply = pb_node_get_hosts_reply_new(call->arena);
     ATL_TRY(node_read_file(call, HOSTS_FILE, &reply->data, err));
     reply->digest = node_digest(call, reply->data);

@@ -56,10 +56,9 @@ enum atl_code node_list_versions(struct atl_oneshot *call, Atoll__Node__V1__Pack
     return ATL_OK;
 }
 
-static enum atl_code list_packages(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code list_packages(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                    struct atl_error *err)
 {
-    (void)in;
     Atoll__Node__V1__PackageList *list = NULL;
     ATL_TRY((call->rpc == &atl_rpc_node_v1_NodePackages_ListUpdates ? node_list_updates
                                                                     : node_list_versions)(call, &list, err));
@@ -162,26 +161,22 @@ static enum atl_code refresh(struct atl_oneshot *call, const Atoll__Node__V1__Re
     return refresh_and_count(call, in->quiet, in->notify, err);
 }
 
-static enum atl_code install(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code install(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                              struct atl_error *err)
 {
-    (void)in;
     return node_install_updates(call, err);
 }
 
-static enum atl_code check_daily_refresh(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
-                                         struct atl_error *err)
+static enum atl_code check_daily_refresh(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
+                                         struct atl_error *)
 {
-    (void)in;
-    (void)err;
     call->skips_task = !node_is_installed(call) || !node_take_turn(call, "packages-refreshed", DAY_S);
     return ATL_OK;
 }
 
-static enum atl_code refresh_daily(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code refresh_daily(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                    struct atl_error *err)
 {
-    (void)in;
     return refresh_and_count(call, true, true, err);
 }
 

@@ -5,7 +5,7 @@
 
 /* The request has no token. Any answer under the right certificate is enough. */
 static enum atl_code reach_peer(struct atl_oneshot *call, const Atoll__Recovery__V1__ReachRequest *in,
-                                ATL_UNUSED struct atl_error *err)
+                                struct atl_error *)
 {
     const struct node_request request = {
         .method = "GET",

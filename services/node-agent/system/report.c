@@ -59,9 +59,8 @@ static void add_tree(struct atl_oneshot *call, struct atl_buf *out, const char *
 }
 
 static enum atl_code get_report(struct atl_oneshot *call, const Atoll__Node__V1__ReportRequest *in,
-                                struct atl_error *err)
+                                struct atl_error *)
 {
-    (void)err;
     static const char *const prefixes[] = {"datacenter.cfg", "storage.cfg", "jobs.cfg", "replication.cfg",
                                            "ha/"};
 

@@ -206,11 +206,9 @@ static const char *describe_own_source(struct atl_oneshot *call)
                         : NULL;
 }
 
-static enum atl_code get_repositories(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
-                                      struct atl_error *err)
+static enum atl_code get_repositories(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
+                                      struct atl_error *)
 {
-    (void)in;
-    (void)err;
     struct survey survey = read_all(call);
     const char *remark = describe_own_source(call);
     if (remark != NULL)

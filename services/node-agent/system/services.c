@@ -80,11 +80,9 @@ Atoll__Node__V1__ServiceList *node_list_services(struct atl_oneshot *call)
     return list;
 }
 
-static enum atl_code list_services(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
-                                   struct atl_error *err)
+static enum atl_code list_services(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
+                                   struct atl_error *)
 {
-    (void)in;
-    (void)err;
     call->output = &node_list_services(call)->base;
     return ATL_OK;
 }

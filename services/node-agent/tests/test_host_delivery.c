@@ -6,9 +6,8 @@
 #include "core/matcher.h"
 #include "core/template.h"
 
-static void a_rejection_counts_for_its_target_until_the_next_attempt(void **state)
+static void a_rejection_counts_for_its_target_until_the_next_attempt(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Notification__V1__Queued queued = pb_notification_queued();
     Atoll__Notification__V1__Delivery delivery = pb_notification_delivery();
@@ -25,9 +24,8 @@ static void a_rejection_counts_for_its_target_until_the_next_attempt(void **stat
     assert_false(node_was_rejected(&queued, &delivery));
 }
 
-static void a_matcher_that_cannot_match_has_a_flaw(void **state)
+static void a_matcher_that_cannot_match_has_a_flaw(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const rows[][2] = {
         {"match-severity warning\n\tmatch-severity error", "no severity fulfils"},
@@ -49,9 +47,8 @@ static void a_matcher_that_cannot_match_has_a_flaw(void **state)
     }
 }
 
-static void a_secret_is_encoded_for_its_place(void **state)
+static void a_secret_is_encoded_for_its_place(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Notification__V1__Message message = pb_notification_message();
     const struct node_pairs secrets = {.count = 1, .items = {{"k", "a/b&c=d#e f%2F%"}}};

@@ -52,14 +52,13 @@ static struct node_proof_facts make_facts(unsigned int votes, struct atl_arena *
     return facts;
 }
 
-static void test_the_plan_keeps_off_full_and_foreign_storages(void **state)
+static void test_the_plan_keeps_off_full_and_foreign_storages(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct node_proof_facts facts = make_facts(3, &arena);
     const Atoll__Cluster__V1__ProofPlan *plan =
         node_proof_plan(pb_cluster_proof_scope_new(&arena), &facts, &arena);
-    (void)state;
     for (size_t i = 0; i < plan->n_steps; i++) {
         const Atoll__Cluster__V1__ProofStep *step = plan->steps[i];
         if (strcmp(step->area, "storage") == 0 || step->finding != NULL)
@@ -73,11 +72,10 @@ static void test_the_plan_keeps_off_full_and_foreign_storages(void **state)
         "n2 - - no-storage -\nn3 both vm n1 dump\nn3 both ct n1 dump\n");
 }
 
-static void test_only_a_dispensable_node_is_fenced(void **state)
+static void test_only_a_dispensable_node_is_fenced(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct node_proof_facts facts = make_facts(3, &arena);
-    (void)state;
     assert_null(node_proof_find_risk(&facts, "n3", 0, &arena));
     assert_non_null(strstr(node_proof_find_risk(&facts, "n2", 0, &arena), "has guest 100"));
     assert_null(node_proof_find_risk(&facts, "n2", 100, &arena));
@@ -88,7 +86,7 @@ static void test_only_a_dispensable_node_is_fenced(void **state)
     assert_non_null(strstr(node_proof_find_risk(&facts, "n3", 0, &arena), "quorum"));
 }
 
-static void test_each_subnet_gets_a_ring_of_pings(void **state)
+static void test_each_subnet_gets_a_ring_of_pings(void **)
 {
     static const char *const addresses[][4] = {{"10.0.0.1/24", "10.9.0.1/24", "fd00::1/64", "10.0.0.11/24"},
                                                {"10.0.0.2/24", "10.9.0.1/24", "10.5.0.2/30"},
@@ -96,7 +94,6 @@ static void test_each_subnet_gets_a_ring_of_pings(void **state)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct node_proof_facts facts = make_facts(3, &arena);
-    (void)state;
     for (size_t i = 0; i < facts.host_count; i++) {
         Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(&arena);
         for (size_t k = 0; k < ATL_COUNT(addresses[i]) && addresses[i][k] != NULL; k++)
@@ -111,7 +108,7 @@ static void test_each_subnet_gets_a_ring_of_pings(void **state)
                                    "n3 10.0.0.0/24 10.0.0.1\nn3 fd00::/64 fd00::1\n");
 }
 
-static void test_a_figure_blames_the_right_part(void **state)
+static void test_a_figure_blames_the_right_part(void **)
 {
     static const struct {
         const char *name;
@@ -139,7 +136,6 @@ static void test_a_figure_blames_the_right_part(void **state)
                  {"recovery", 70, 0, false, "slow-recovery"},
                  {"clone", 900, 0, false, NULL}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         Atoll__Cluster__V1__ProofCheck check = pb_cluster_proof_check();
         pb_cluster_proof_check_set_name(&check, cases[i].name);
@@ -153,7 +149,7 @@ static void test_a_figure_blames_the_right_part(void **state)
     }
 }
 
-static void test_an_unfinished_test_does_not_pass(void **state)
+static void test_an_unfinished_test_does_not_pass(void **)
 {
     static const char format[] = "{\"state\":\"%s\",\"checks\":[{\"area\":\"storage\",\"name\":\"create\","
                                  "\"node\":\"n1\",\"verdict\":\"ok\"},"
@@ -167,7 +163,6 @@ static void test_an_unfinished_test_does_not_pass(void **state)
         {"stopped", "", ""},
         {"stopped", ",\"finding\":\"lost-write\"", "failed"}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
         assert_string_equal(
             node_proof_present(decode(&atl_msg_cluster_v1_Proof,
@@ -178,12 +173,11 @@ static void test_an_unfinished_test_does_not_pass(void **state)
             cases[i][2]);
 }
 
-static void test_sums_that_are_missing_never_match(void **state)
+static void test_sums_that_are_missing_never_match(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char *sums = atl_arena_format(&arena, "%0136d", 0);
     char *other = atl_arena_format(&arena, "%0136d", 1);
-    (void)state;
     assert_null(node_proof_compare(sums, sums, &arena));
     assert_string_equal(node_proof_compare(sums, other, &arena),
                         "1 of 8 MiB differ, the first at offset 7 MiB");

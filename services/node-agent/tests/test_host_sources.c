@@ -11,9 +11,8 @@ static struct node_sources parse(const char *text, bool is_deb822, struct atl_ar
     return sources;
 }
 
-static void the_origin_decides_and_else_the_address(void **state)
+static void the_origin_decides_and_else_the_address(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const struct {
         const char *uri, *release;
@@ -39,9 +38,8 @@ static void the_origin_decides_and_else_the_address(void **state)
                         "mirror.test:81_a%5fb_dists_trixie_");
 }
 
-static void a_component_is_added_before_the_comment(void **state)
+static void a_component_is_added_before_the_comment(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct node_sources sources = parse("# top\ndeb http://a/debian trixie main  # ours\n", false, &arena);
     assert_string_equal(node_add_component(&sources, 0, "contrib", &arena),

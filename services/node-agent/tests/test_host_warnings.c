@@ -39,9 +39,8 @@ static const char *run_round(Atoll__Cluster__V1__WarningList **stored, int64_t n
     return letters;
 }
 
-static void a_warning_is_announced_when_it_begins_gets_worse_and_ends(void **state)
+static void a_warning_is_announced_when_it_begins_gets_worse_and_ends(void **)
 {
-    (void)state;
     Atoll__Cluster__V1__WarningList *stored = pb_cluster_warning_list_new(&arena);
     assert_string_equal(run_round(&stored, NOW, &node_disk_failing, "warning", NULL), "u");
     assert_string_equal(run_round(&stored, NOW + 1, &node_disk_failing, "warning", NULL), "");
@@ -51,9 +50,8 @@ static void a_warning_is_announced_when_it_begins_gets_worse_and_ends(void **sta
     assert_string_equal(run_round(&stored, NOW + 5, NULL, NULL, NULL), "none");
 }
 
-static void a_clock_gets_ten_minutes_to_settle(void **state)
+static void a_clock_gets_ten_minutes_to_settle(void **)
 {
-    (void)state;
     Atoll__Cluster__V1__WarningList *stored = pb_cluster_warning_list_new(&arena);
     assert_string_equal(run_round(&stored, NOW, &node_clock_unsynchronized, "warning", NULL), "h");
     assert_string_equal(run_round(&stored, NOW + 300, NULL, NULL, NULL), "none");
@@ -73,9 +71,8 @@ static const char *forecast(int days, int64_t daily_growth, int64_t free)
     return findings.count > 0 ? findings.items[0]->text : "";
 }
 
-static void a_forecast_needs_three_days_of_growth(void **state)
+static void a_forecast_needs_three_days_of_growth(void **)
 {
-    (void)state;
     assert_string_equal(forecast(3, 100, 450), "S will be full within 5 days at its present growth.");
     assert_string_equal(forecast(2, 100, 450), "");
     assert_string_equal(forecast(9, 100, 750), "");
@@ -83,9 +80,8 @@ static void a_forecast_needs_three_days_of_growth(void **state)
     assert_string_equal(forecast(0, 0, 10), "S is 99% full.");
 }
 
-static void storages_and_memory_are_full_from_their_thresholds(void **state)
+static void storages_and_memory_are_full_from_their_thresholds(void **)
 {
-    (void)state;
     struct node_findings findings = {.arena = &arena, .node = "n1", .now = NOW};
     for (int64_t used = 89; used <= 95; used += used == 90 ? 5 : 1)
         node_judge_space(&findings, &(struct node_space){"s", "{node}", used, 100 - used, "", NULL});
@@ -101,9 +97,8 @@ static void storages_and_memory_are_full_from_their_thresholds(void **state)
     assert_string_equal(findings.items[2]->text, "The memory of node n1 is 90% full.");
 }
 
-static void a_certificate_gets_the_remedy_of_its_origin(void **state)
+static void a_certificate_gets_the_remedy_of_its_origin(void **)
 {
-    (void)state;
     struct node_findings findings = {.arena = &arena, .node = "n1", .now = NOW};
     node_judge_certificate(&findings, 0, NOW + 30 * DAY_S, "acme");
     node_judge_certificate(&findings, 0, NOW + 3 * DAY_S, "acme");
@@ -116,18 +111,16 @@ static void a_certificate_gets_the_remedy_of_its_origin(void **state)
     assert_non_null(strstr(findings.items[1]->remedy, "Upload"));
 }
 
-static void the_clock_that_differs_from_most_is_named(void **state)
+static void the_clock_that_differs_from_most_is_named(void **)
 {
-    (void)state;
     struct node_findings findings = {.arena = &arena};
     node_judge_clocks(&findings, (const struct node_clock[]){{"n1", 0}, {"n2", 3000}, {"n3", 3200}}, 3);
     assert_int_equal(findings.count, 1);
     assert_string_equal(findings.items[0]->text, "The clock of node n1 is 3.0 s behind that of node n2.");
 }
 
-static void only_a_newer_kernel_of_the_same_flavour_needs_a_restart(void **state)
+static void only_a_newer_kernel_of_the_same_flavour_needs_a_restart(void **)
 {
-    (void)state;
     const Atoll__Node__V1__PackageList *list =
         node_parse_installed("linux-image-6.1.0-10-amd64\t1\ta\tinstalled\tk\to\tL\n"
                              "linux-image-6.1.0-11-rt-amd64\t1\ta\tinstalled\tk\to\tL\n"
@@ -137,9 +130,8 @@ static void only_a_newer_kernel_of_the_same_flavour_needs_a_restart(void **state
     assert_null(node_find_newer_kernel(list, "6.1.0-10-amd64"));
 }
 
-static void a_repository_of_proxmox_is_known_on_a_mirror_too(void **state)
+static void a_repository_of_proxmox_is_known_on_a_mirror_too(void **)
 {
-    (void)state;
     struct node_sources sources;
     assert_int_equal(node_parse_sources("deb http://download.proxmox.com/debian/ceph-squid trixie test\n"
                                         "deb http://mirror.invalid/x bookworm pve-no-subscription\n"
@@ -172,9 +164,8 @@ static const char *judge_hourly_sync(const char *status, const char *failure, in
     return list_codes(&findings);
 }
 
-static void a_sync_is_judged_by_its_last_result_and_its_next_time(void **state)
+static void a_sync_is_judged_by_its_last_result_and_its_next_time(void **)
 {
-    (void)state;
     assert_string_equal(judge_hourly_sync("OK", NULL, 0), "");
     assert_string_equal(judge_hourly_sync("running", NULL, 3600), "");
     assert_string_equal(judge_hourly_sync("running", NULL, 3601), "store-job-overdue-sync");
@@ -183,9 +174,8 @@ static void a_sync_is_judged_by_its_last_result_and_its_next_time(void **state)
     assert_string_equal(judge_hourly_sync("WARNINGS: 2", NULL, 0), "store-job-incomplete-sync");
 }
 
-static void the_use_of_limits_is_read_from_proc(void **state)
+static void the_use_of_limits_is_read_from_proc(void **)
 {
-    (void)state;
     static const char keys[] = "    0:   900 899/899 893/1000000 40000/25000000\n100000:     5 4/4 7/200 "
                                "61/20000\n 1000:     2 2/2 3/200 90/20000\n";
     assert_int_equal(node_use_of_keys(keys), 7);
@@ -208,9 +198,8 @@ static const char *judge_hosts(const char *hosts)
     return list_codes(&findings);
 }
 
-static void hosts_may_omit_the_host_but_not_misplace_it(void **state)
+static void hosts_may_omit_the_host_but_not_misplace_it(void **)
 {
-    (void)state;
     assert_string_equal(judge_hosts("127.0.0.1 localhost\n192.0.2.2 n2 # n1\n"), "");
     assert_string_equal(judge_hosts("2001:DB8:0::1 N1.example.org\n198.51.100.1 n1\n192.0.2.1 www\n"), "");
     assert_string_equal(judge_hosts("127.0.1.1 n1\n192.0.2.2 n1.example.org\n"), "hosts-old-address");

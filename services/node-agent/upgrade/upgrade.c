@@ -71,20 +71,18 @@ static enum atl_code begin_upgrade(struct atl_oneshot *call, const Atoll__Node__
     return ATL_OK;
 }
 
-static enum atl_code get_upgrade(struct atl_oneshot *call, const Atoll__Node__V1__GetUpgradeRequest *in,
+static enum atl_code get_upgrade(struct atl_oneshot *call, const Atoll__Node__V1__GetUpgradeRequest *,
                                  struct atl_error *err)
 {
-    (void)in;
     struct upgrade upgrade;
     ATL_TRY(read_run(call, &upgrade, err));
     call->output = &upgrade.run->base;
     return ATL_OK;
 }
 
-static enum atl_code cancel_upgrade(struct atl_oneshot *call, const Atoll__Node__V1__GetUpgradeRequest *in,
+static enum atl_code cancel_upgrade(struct atl_oneshot *call, const Atoll__Node__V1__GetUpgradeRequest *,
                                     struct atl_error *err)
 {
-    (void)in;
     struct upgrade upgrade;
     ATL_TRY(read_run(call, &upgrade, err));
     if (node_find_turn(upgrade.run) == NULL)
@@ -123,10 +121,8 @@ static enum atl_code check_node(struct atl_oneshot *call, Atoll__Node__V1__Upgra
     return node_note_guests(call, record, err);
 }
 
-static enum atl_code install(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
-                             struct atl_error *err)
+static enum atl_code install(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *, struct atl_error *err)
 {
-    (void)record;
     return node_install_updates(call, err);
 }
 
@@ -242,10 +238,9 @@ static Atoll__Node__V1__UpgradeNode *find_own_turn(struct atl_oneshot *call, con
     return record != NULL && record->restart != NULL && strcmp(record->node, call->node) == 0 ? record : NULL;
 }
 
-static enum atl_code check_turn(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code check_turn(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                 struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct upgrade upgrade;
     ATL_TRY(read_run(call, &upgrade, err));
@@ -262,10 +257,9 @@ static enum atl_code check_turn(struct atl_oneshot *call, const Atoll__Node__V1_
     return ATL_OK;
 }
 
-static enum atl_code upgrade_node(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+static enum atl_code upgrade_node(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                   struct atl_error *err)
 {
-    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct upgrade upgrade;
     if (node_lock(call, "upgrade", ATL_SECOND, &lock, NULL) != ATL_OK)

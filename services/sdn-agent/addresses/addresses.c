@@ -60,10 +60,9 @@ void sdn_addresses_put_change(const struct sdn_address_change *change, struct at
         atl_txn_delete(txn, path);
 }
 
-static void on_file_change(const char *path, const struct atl_file *file, void *user)
+static void on_file_change(const char *path, const struct atl_file *, void *user)
 {
     struct sdn_addresses *addresses = user;
-    (void)file;
     if (atl_text_begins(path, SDN_ADDRESSES_FOLDER)) {
         addresses->has_reservations = false;
         addresses->is_dhcp_outdated = true;

@@ -106,9 +106,8 @@ struct change_op {
     struct atl_cidr former; /* of the MAC address; the text is empty if there is none */
 };
 
-static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
+static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *, struct atl_txn *txn,
+                                 void *user, struct atl_errors *, struct atl_error *err)
 {
     struct change_op *op = user;
     struct sdn *sdn = op->addresses->sdn;
@@ -117,8 +116,6 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
                                             .reservations = sdn_addresses_reservations(op->addresses),
                                             .now = atl_clock_wall_seconds(),
                                             .node = sdn->node};
-    (void)input;
-    (void)errors;
     op->edit.change_count = 0;
     const enum atl_code code = sdn_addresses_edit(&facts, &op->edit, atl_request_arena(request), err);
     for (size_t i = 0; code == ATL_OK && i < op->edit.change_count; i++)

@@ -6,9 +6,8 @@
 #include "tree/collection.h"
 #include "zones/state.h"
 
-static bool may_list(const struct atl_query *query, const char *id, void *row)
+static bool may_list(const struct atl_query *query, const char *id, void *)
 {
-    (void)row;
     const enum sdn_server_file file =
         query->rpc->service == &atl_svc_sdn_v1_Ipams ? SDN_IPAMS : SDN_NAME_SERVERS;
     const char *path =

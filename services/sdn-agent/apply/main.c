@@ -94,9 +94,8 @@ static bool is_sdn_agent(int fd)
 }
 
 /* While all slots are in use, connections wait in the backlog. */
-static void on_connection(void *user, unsigned int events)
+static void on_connection(void *user, unsigned int)
 {
-    (void)events;
     struct listener *listener = user;
     struct slot *slot = listener->slots;
     while (slot < listener->slots + CALLS_MAX && slot->process != NULL)

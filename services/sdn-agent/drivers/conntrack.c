@@ -75,12 +75,11 @@ static Atoll__Network__V1__Flow *read_entry(const struct nf_conntrack *entry, st
     return row;
 }
 
-static int on_entry(enum nf_conntrack_msg_type type, struct nf_conntrack *entry, void *user)
+static int on_entry(enum nf_conntrack_msg_type, struct nf_conntrack *entry, void *user)
 {
     struct listing *listing = user;
     const struct nfct_bitmask *label = nfct_get_attr(entry, ATTR_CONNLABELS);
     size_t at = 0;
-    (void)type;
     while (label != NULL && at < listing->guest->count && !has_owner(label, &listing->guest->owners[at]))
         at++;
     if (label == NULL || at == listing->guest->count || !is_portable(entry))
@@ -226,11 +225,10 @@ static bool has_end(const struct nf_conntrack *entry, const struct sdn_conntrack
     return false;
 }
 
-static int remove_entry(enum nf_conntrack_msg_type type, struct nf_conntrack *entry, void *user)
+static int remove_entry(enum nf_conntrack_msg_type, struct nf_conntrack *entry, void *user)
 {
     const struct removal *removal = user;
     size_t at = 0;
-    (void)type;
     while (at < removal->count && !has_end(entry, &removal->ends[at]))
         at++;
     if (at < removal->count)

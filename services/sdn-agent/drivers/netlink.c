@@ -387,9 +387,8 @@ static enum atl_code attach_port(void *self, const char *name, const char *bridg
     return ATL_OK;
 }
 
-static enum atl_code get_forwarding(void *self, bool *ret_on, struct atl_error *err)
+static enum atl_code get_forwarding(void *, bool *ret_on, struct atl_error *err)
 {
-    (void)self;
     char value[16];
     if (atl_fs_read_text(FORWARDING_PATH, value, sizeof value, NULL, NULL) != ATL_OK || value[0] == '\0')
         return sdn_netlink_fail(err, "cannot read", FORWARDING_PATH);
@@ -397,9 +396,8 @@ static enum atl_code get_forwarding(void *self, bool *ret_on, struct atl_error *
     return ATL_OK;
 }
 
-static enum atl_code set_forwarding(void *self, bool on, struct atl_error *err)
+static enum atl_code set_forwarding(void *, bool on, struct atl_error *err)
 {
-    (void)self;
     return atl_fs_write(FORWARDING_PATH, on ? "1" : "0", 1, NULL, err);
 }
 

@@ -24,9 +24,8 @@ struct atl_fw_file *sdn_fw_read(const struct sdn *sdn, enum atl_fw_scope scope, 
 }
 
 /* The list may have other words than addresses. */
-static void add_words(const char *path, const struct atl_file *file, void *user)
+static void add_words(const char *, const struct atl_file *file, void *user)
 {
-    (void)path;
     for (size_t i = 0; file != NULL && i < file->size; i++)
         atl_buf_char(user, file->bytes[i] > ' ' ? file->bytes[i] : ' ');
     atl_buf_char(user, ' ');
@@ -237,10 +236,9 @@ bool sdn_fw_is_suspended(const struct sdn_firewall *firewall, const char *node)
                : sdn_list_has(published_by(firewall->sdn, node, &arena), "suspended");
 }
 
-static void on_published(const struct atl_reply *reply, void *user)
+static void on_published(const struct atl_reply *reply, void *)
 {
     (void)reply; /* the next repair compares again */
-    (void)user;
 }
 
 void sdn_fw_publish(const struct sdn_firewall *firewall)

@@ -146,11 +146,10 @@ static void write_tracking(struct sdn_firewall *firewall, const struct sdn_fw_ke
     }
 }
 
-static void on_modules(const struct atl_error *error, const ProtobufCMessage *result, void *user)
+static void on_modules(const struct atl_error *error, const ProtobufCMessage *, void *user)
 {
     struct sdn_firewall *firewall = user;
     (void)error; /* the settings then fail, and name the module's file */
-    (void)result;
     firewall->modules = NULL;
     if (firewall->input != NULL)
         sdn_fw_kernel_prepare(firewall);

@@ -94,12 +94,11 @@ static int add_packet(const struct nlmsghdr *header, void *user)
 }
 
 /* A log that cannot be written, or that falls behind, loses lines. It never holds up packets. */
-static void on_messages(void *user, unsigned int events)
+static void on_messages(void *user, unsigned int)
 {
     const struct feed *feed = user;
     struct sdn_fw_log *log = feed->log;
     struct stat status;
-    (void)events;
     for (int i = 0; i < READS_PER_EVENT; i++) {
         const ssize_t size = mnl_socket_recvfrom(feed->socket, log->buffer, sizeof log->buffer);
         if (size < 0 && errno != ENOBUFS)
@@ -313,9 +312,8 @@ static void answer_lines(struct atl_request *request, char *text, const char *st
 }
 
 enum atl_code sdn_fw_rpc_read_log(struct sdn_firewall *firewall, struct atl_request *request,
-                                  const struct sdn_fw_params *params, struct atl_error *err)
+                                  const struct sdn_fw_params *params, struct atl_error *)
 {
-    (void)err;
     struct atl_arena *arena = atl_request_arena(request);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     read_log(firewall->sdn, &text);

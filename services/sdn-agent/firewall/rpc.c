@@ -60,10 +60,9 @@ void sdn_fw_warn_of_options(struct atl_request *request, const struct sdn_fw_req
     atl_request_warn_all(request, &warnings);
 }
 
-static void list_macros(struct sdn_firewall *firewall, struct atl_request *request,
-                        const Atoll__Firewall__V1__ClusterRequest *in)
+static void list_macros(struct sdn_firewall *, struct atl_request *request,
+                        const Atoll__Firewall__V1__ClusterRequest *)
 {
-    (void)firewall, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Firewall__V1__MacroList reply = pb_firewall_macro_list();
     size_t capacity = 0;
@@ -107,9 +106,8 @@ static enum atl_code set_suspension(struct sdn_firewall *firewall, bool is_suspe
 }
 
 static enum atl_code answer_suspension(struct sdn_firewall *firewall, struct atl_request *request,
-                                       const struct sdn_fw_params *params, struct atl_error *err)
+                                       const struct sdn_fw_params *, struct atl_error *err)
 {
-    (void)params;
     if (firewall->error.code == ATL_OK)
         return atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
     *err = firewall->error;

@@ -206,17 +206,14 @@ static enum atl_code check_named_sets(const struct change_op *op, const struct s
     return ATL_OK;
 }
 
-static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
+static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *, struct atl_txn *txn,
+                                 void *user, struct atl_errors *, struct atl_error *err)
 {
     const struct change_op *op = user;
     struct sdn_firewall *firewall = op->firewall;
     struct sdn_fw_request opened;
     struct sdn_fw_renaming renaming = {0};
     uint32_t random = 0;
-    (void)input;
-    (void)errors;
     atl_random_bytes_or_abort(&random, sizeof random);
     ATL_TRY(sdn_fw_request_open(firewall, request, op->params, &opened, err));
     ATL_TRY(check_named_sets(op, &opened, err));
@@ -241,9 +238,8 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
 
 /* Answers, with a warning for each port whose faulty rule also holds back the changes of other rules. */
 static enum atl_code answer_change(struct sdn_firewall *firewall, struct atl_request *request,
-                                   const struct sdn_fw_params *params, struct atl_error *err)
+                                   const struct sdn_fw_params *params, struct atl_error *)
 {
-    (void)err;
     const unsigned long vmid = params->scope == ATL_FW_GUEST ? strtoul(params->owner, NULL, 10) : 0;
     for (const struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
         if (port->port.vmid == vmid && port->fault != NULL)
@@ -266,9 +262,8 @@ static void on_stored(const struct atl_error *error, const struct atl_errors *er
 }
 
 enum atl_code sdn_fw_rpc_change(struct sdn_firewall *firewall, struct atl_request *request,
-                                const struct sdn_fw_params *params, struct atl_error *err)
+                                const struct sdn_fw_params *params, struct atl_error *)
 {
-    (void)err;
     if (params->subject == SDN_FW_OF_RULE && atl_request_rpc(request)->verb == ATL_POST &&
         (params->rule == NULL || !params->rule->has_enable) &&
         !sdn_fw_new_rule_is_on(params, sdn_stored_format(firewall->sdn)))

@@ -35,9 +35,8 @@ static void refuse(struct atl_request *request)
     atl_request_fail(request, &err, NULL);
 }
 
-static void on_timeout(struct atl_request *request, bool cancelled, void *user)
+static void on_timeout(struct atl_request *request, bool, void *user)
 {
-    (void)cancelled;
     remove_waiter(user);
     refuse(request);
 }

@@ -47,11 +47,10 @@ static void on_relay_done(const struct atl_error *error, const ProtobufCMessage 
         atl_request_reply(relay->request, result ?: &nothing.base);
 }
 
-static void on_relay_cancelled(struct atl_request *request, void *user)
+static void on_relay_cancelled(struct atl_request *, void *user)
 {
     struct relay *relay = user;
     struct atl_error err = {0};
-    (void)request;
     sdn_apply_cancel(relay->op);
     (void)atl_fail(&err, ATL_E_CANCELLED, NULL, "the request was cancelled");
     on_relay_done(&err, NULL, relay);

@@ -18,10 +18,9 @@ static void on_log(const char *line, void *user)
     atl_task_log(follower->task, "%s", line);
 }
 
-static void on_done(const struct atl_error *error, const ProtobufCMessage *result, void *user)
+static void on_done(const struct atl_error *error, const ProtobufCMessage *, void *user)
 {
     struct follower *follower = user;
-    (void)result;
     follower->error = *error;
     follower->done = true;
 }

@@ -55,10 +55,9 @@ static struct sdn_port *current_port(const struct sdn_port_op *op)
 
 /* --- steps --- */
 
-static void on_switch_done(const struct atl_error *error, const ProtobufCMessage *result, void *user)
+static void on_switch_done(const struct atl_error *error, const ProtobufCMessage *, void *user)
 {
     struct sdn_port_op *op = user;
-    (void)result;
     op->call = NULL;
     op->is_waiting = false;
     const struct sdn_port_step *step = &op->plan.steps[op->step_at - 1];

@@ -10,13 +10,12 @@
 #include "pure/formats/stored_format.h"
 #include "zones/zones.h"
 
-static void on_separation_input(const char *path, const struct atl_file *file, void *user)
+static void on_separation_input(const char *path, const struct atl_file *, void *user)
 {
     static const char *const inputs[] = {"user.cfg", ATL_EXEMPTIONS_FILE, ATL_STORED_FORMAT_FILE,
                                          "sdn/running/vnets.cfg"};
     struct sdn_separation_state *state = user;
     bool has_changed = sdn_guest_path_vmid(path) != 0;
-    (void)file;
     for (size_t i = 0; i < ATL_COUNT(inputs); i++)
         has_changed |= strcmp(path, inputs[i]) == 0;
     state->has_inputs &= !has_changed;

@@ -5,9 +5,8 @@
 #include "apply/client.h"
 #include "atoll/network/v1/root.atl.h"
 
-static void print_line(const char *line, void *user)
+static void print_line(const char *line, void *)
 {
-    (void)user;
     (void)puts(line);
 }
 

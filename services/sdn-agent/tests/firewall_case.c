@@ -12,20 +12,18 @@ struct atl_fw_file *firewall_case_file(const char *text, const char *path, struc
     return atl_fw_file_read(path, bytes, strlen(bytes), arena);
 }
 
-static struct sdn_fw_members read_members(void *user, struct atl_arena *arena)
+static struct sdn_fw_members read_members(void *, struct atl_arena *arena)
 {
     struct sdn_fw_member *member = atl_arena_new(arena, struct sdn_fw_member);
-    (void)user;
     *member = sdn_fw_member_read(
         "ipconfig0: ip=10.5.0.7/24,gw=10.5.0.1,ip6=auto\ntags: db;web\n[old]\nipconfig1: ip=10.5.0.8/24\n",
         SDN_FW_ANY, arena);
     return (struct sdn_fw_members){.items = member, .count = 1};
 }
 
-static const struct sdn_fw_peer *read_peers(void *user, const char *node, struct atl_arena *arena)
+static const struct sdn_fw_peer *read_peers(void *user, const char *, struct atl_arena *arena)
 {
     struct sdn_fw_peer *peers = atl_arena_array(arena, struct sdn_fw_peer, 2);
-    (void)node;
     peers[0] = (struct sdn_fw_peer){.name = "n2",
                                     .facts = zones_case_file(user, "site of n2", arena),
                                     .file = firewall_case_file(user, "nodes/n2/host.fw", arena)};

@@ -11,13 +11,12 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static enum atl_code send_line(const struct sdn_api *api, const struct sdn_api_request *request,
-                               long *ret_status, struct atl_buf *answer, struct atl_error *err)
+                               long *ret_status, struct atl_buf *answer, struct atl_error *)
 {
     const char **at = api->user;
     const size_t length = strcspn(*at, "\n");
     ATL_JSON_AT_EXIT json_object *body =
         request->body != NULL ? atl_json_parse(request->body, strlen(request->body)) : NULL;
-    (void)err;
     atl_assert(request->body == NULL || body != NULL);
     *ret_status = **at == ' ' ? 404 : 200;
     atl_buf_add(answer, *at, length);

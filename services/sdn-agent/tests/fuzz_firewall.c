@@ -8,11 +8,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check_counter(const char *id, uint64_t packets, uint64_t bytes, void *user)
+static void check_counter(const char *id, uint64_t, uint64_t, void *)
 {
-    (void)packets;
-    (void)bytes;
-    (void)user;
     atl_assert(strchr(id, '"') == NULL);
 }
 

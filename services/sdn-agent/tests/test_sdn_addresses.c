@@ -89,9 +89,8 @@ static void check(struct scene scene)
     assert_string_equal(text.length > 0 ? text.data : "", scene.expected);
 }
 
-static void an_interface_gets_one_address_and_a_template_none(void **state)
+static void an_interface_gets_one_address_and_a_template_none(void **)
 {
-    (void)state;
     check((struct scene){.guest = NIC "[PENDING]\n" NIC, .expected = "10.0.0.2 ready 100 work 0;"});
     check((struct scene){.guest = NIC "template: 1\n", .expected = ""});
     check((struct scene){.guest = NIC,
@@ -99,9 +98,8 @@ static void an_interface_gets_one_address_and_a_template_none(void **state)
                          .expected = "10.0.0.3 gone 100 work 0;"});
 }
 
-static void a_restored_guest_takes_over_only_from_a_guest_that_is_gone(void **state)
+static void a_restored_guest_takes_over_only_from_a_guest_that_is_gone(void **)
 {
-    (void)state;
     check(
         (struct scene){.guest = NIC, .files = {HELD ",vmid=300"}, .expected = "10.0.0.2 ready 100 work 0;"});
     check((struct scene){.guest = NIC, .files = {HELD ",vmid=200"}, .expected = ""});
@@ -111,16 +109,14 @@ static void a_restored_guest_takes_over_only_from_a_guest_that_is_gone(void **st
                          .expected = "10.0.0.2 is also the address of guest 200"});
 }
 
-static void a_file_of_a_newer_version_keeps_its_address(void **state)
+static void a_file_of_a_newer_version_keeps_its_address(void **)
 {
-    (void)state;
     check(
         (struct scene){.guest = NIC, .files = {HELD ",future=1"}, .expected = "10.0.0.3 ready 100 work 0;"});
 }
 
-static void one_node_completes_a_release_unless_it_has_left(void **state)
+static void one_node_completes_a_release_unless_it_has_left(void **)
 {
-    (void)state;
     check((struct scene){.files = {"vnet=lan,prefix=24,ipam=box,node=n2,state=ready,vmid=300"},
                          .expected = "10.0.0.2 released 300 work 0;"});
     check((struct scene){.files = {"vnet=lan,prefix=24,ipam=box,node=n2,state=released,vmid=300"},
@@ -129,9 +125,8 @@ static void one_node_completes_a_release_unless_it_has_left(void **state)
                          .expected = "10.0.0.2 gone 300 work 2;"});
 }
 
-static void a_change_of_the_ipam_keeps_the_address(void **state)
+static void a_change_of_the_ipam_keeps_the_address(void **)
 {
-    (void)state;
     check((struct scene){.zone = "\tipam box\n",
                          .guest = NIC,
                          .files = {HELD ",vmid=100"},
@@ -142,9 +137,8 @@ static void a_change_of_the_ipam_keeps_the_address(void **state)
     check((struct scene){.zone = "\tipam lost\n", .guest = NIC, .files = {HELD ",vmid=100"}, .expected = ""});
 }
 
-static void a_copy_on_another_node_inherits_the_address(void **state)
+static void a_copy_on_another_node_inherits_the_address(void **)
 {
-    (void)state;
     check(
         (struct scene){.remote = NIC, .files = {HELD ",vmid=300"}, .expected = "10.0.0.2 ready 200 work 0;"});
     check(
@@ -159,11 +153,10 @@ static void a_copy_on_another_node_inherits_the_address(void **state)
                          .expected = "10.0.0.3 gone 300 work 0;"});
 }
 
-static void the_first_guest_keeps_a_name(void **state)
+static void the_first_guest_keeps_a_name(void **)
 {
 #define OTHER "vnet=lan,prefix=24,ipam=pve,node=n2,state=ready,mac=BC:24:11:00:00:02,hostname=db"
 #define TAKEN "another guest on vnet 'lan' has the name db"
-    (void)state;
     check((struct scene){.guest = NIC "name: DB\n",
                          .files = {OTHER ",vmid=200"},
                          .expected = "10.0.0.3 ready 100 work 0;" TAKEN});
@@ -189,11 +182,10 @@ static struct sdn_reservations one_reservation(const char *address, const char *
 
 /* A NetBox with the prefix and two ranges. It refuses to list them if `user` is set. */
 static enum atl_code answer_as_netbox(const struct sdn_api *api, const struct sdn_api_request *request,
-                                      long *ret_status, struct atl_buf *answer, struct atl_error *err)
+                                      long *ret_status, struct atl_buf *answer, struct atl_error *)
 {
     const bool asks_for_ranges = strstr(request->path, "ip-ranges") != NULL;
     const char *rows = strstr(request->path, "prefixes") != NULL ? "{\"id\":1}" : "";
-    (void)err;
     if (asks_for_ranges)
         rows =
             "{\"start_address\":\"10.0.0.1/24\",\"end_address\":\"10.0.0.9/24\",\"mark_utilized\":true},"
@@ -204,14 +196,13 @@ static enum atl_code answer_as_netbox(const struct sdn_api *api, const struct sd
     return ATL_OK;
 }
 
-static void the_marked_ranges_of_netbox_are_skipped(void **state)
+static void the_marked_ranges_of_netbox_are_skipped(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sdn_api api = {.send = answer_as_netbox, .arena = &arena, .type = "netbox"};
     const struct sdn_reservation *inside = one_reservation("10.0.0.2", HELD, &arena).items;
     const struct sdn_reservation *outside = one_reservation("10.0.0.10", HELD, &arena).items;
     struct sdn_reservations foreign = {0};
-    (void)state;
     assert_int_equal(sdn_ipam_register(&api, inside, "10.0.0.1", &foreign, NULL), ATL_E_EXISTS);
     assert_int_equal(foreign.count, 8);
     assert_int_equal(sdn_ipam_register(&api, outside, "10.0.0.1", &foreign, NULL), ATL_OK);
@@ -220,7 +211,7 @@ static void the_marked_ranges_of_netbox_are_skipped(void **state)
 }
 
 /* gate.reach sends the announcement of IPv4. */
-static void only_another_mac_address_is_announced(void **state)
+static void only_another_mac_address_is_announced(void **)
 {
 #define HOLDER(last) "vnet=lan,prefix=64,ipam=pve,node=n1,state=ready,mac=BC:24:11:00:00:0" last
     static const uint8_t sender[SDN_MAC_BYTES] = {2};
@@ -230,7 +221,6 @@ static void only_another_mac_address_is_announced(void **state)
     const struct sdn_reservations first = one_reservation("fd00::5", HOLDER("1"), &arena);
     const struct sdn_reservations second = one_reservation("fd00::5", HOLDER("2"), &arena);
     uint8_t frame[SDN_ANNOUNCEMENT_MAX];
-    (void)state;
     sdn_former_holders_add(holders, &first, &none);
     assert_null(sdn_former_holders_take(holders, &first));
     sdn_former_holders_add(holders, &first, &none);

@@ -13,13 +13,12 @@
 #define FOLDER "services/sdn-agent/tests/"
 #define GUEST  "== firewall/100.fw\n"
 
-static void test_files_compile_as_recorded(void **state)
+static void test_files_compile_as_recorded(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_BUF_AT_EXIT struct atl_buf commands = {0};
     struct atl_error err = {0};
-    (void)state;
     assert_atl_ok(atl_fs_read(atl_arena_format(&arena, "%s/" FOLDER "corpus/fuzz_firewall/all",
                                                getenv("ATL_SOURCE_DIR")),
                               1 << 20, NULL, &text, &err),
@@ -31,7 +30,7 @@ static void test_files_compile_as_recorded(void **state)
     atl_test_golden(FOLDER "golden/firewall.nft", commands.data);
 }
 
-static void test_a_fault_is_named_and_opens_nothing(void **state)
+static void test_a_fault_is_named_and_opens_nothing(void **)
 {
     static const struct {
         const char *text;
@@ -57,7 +56,6 @@ static void test_a_fault_is_named_and_opens_nothing(void **state)
          true},
         {"[OPTIONS]\npolicy_in: ACEPT", ":2: 'ACEPT': invalid value of policy_in; DROP applies", false}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *text = atl_arena_format(&arena, GUEST "%s\n", cases[i].text);
         struct sdn_fw_context context = {.input = firewall_case_input(text, &arena),
@@ -84,7 +82,7 @@ static const char *plan_change(const char *text, struct sdn_fw_objects *loaded, 
     return atl_arena_strdup(arena, commands.length > 0 ? commands.data : "");
 }
 
-static void test_a_rule_repeats_and_extends_its_macro(void **state)
+static void test_a_rule_repeats_and_extends_its_macro(void **)
 {
     static const char *const cases[][2] = {
         {"SSH(ACCEPT) -p tcp -dport 22", "meta l4proto 6 th dport 22 counter accept"},
@@ -93,7 +91,6 @@ static void test_a_rule_repeats_and_extends_its_macro(void **state)
         {"Telnet(DROP) -p tcp", "meta l4proto 6 th dport 23 counter drop"},
         {"Ping(REJECT) -p icmp -icmp-type 8", "meta l4proto 1 @th,0,8 8 counter goto refuse"}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *commands = plan_change(atl_arena_format(&arena, GUEST "[RULES]\nIN %s\n", cases[i][0]),
                                            &(struct sdn_fw_objects){0}, &arena);
@@ -102,11 +99,10 @@ static void test_a_rule_repeats_and_extends_its_macro(void **state)
     }
 }
 
-static void test_a_change_touches_only_its_objects(void **state)
+static void test_a_change_touches_only_its_objects(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sdn_fw_objects loaded = {0};
-    (void)state;
     (void)plan_change(GUEST "[IPSET aa]\n10.0.0.1\n[RULES]\nIN DROP -source +aa\n", &loaded, &arena);
     assert_string_equal(
         plan_change(GUEST "[IPSET aa]\n10.0.0.2\n[RULES]\nIN DROP -source +aa\n", &loaded, &arena),
@@ -118,10 +114,9 @@ static void test_a_change_touches_only_its_objects(void **state)
         strstr(plan_change(GUEST, &loaded, &arena), "delete set bridge atoll_firewall guest100/aa/v4"));
 }
 
-static void test_the_innermost_entry_of_a_set_decides(void **state)
+static void test_the_innermost_entry_of_a_set_decides(void **)
 {
     uint32_t random = 1;
-    (void)state;
     for (int round = 0; round < 2000; round++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct sdn_fw_ranges ranges = {0};
@@ -154,7 +149,7 @@ static enum sdn_fw_verdict decide(const struct sdn_fw_chain *chain, const char *
     return sdn_fw_chain_decide(chain, &packet)->verdict;
 }
 
-static void test_a_guest_behind_nat_is_neither_node_nor_management(void **state)
+static void test_a_guest_behind_nat_is_neither_node_nor_management(void **)
 {
     static const char text[] =
         "== firewall/cluster.fw\n[OPTIONS]\nenable: 1\n== nodes/n2/host.fw\n[RULES]\n"
@@ -169,7 +164,6 @@ static void test_a_guest_behind_nat_is_neither_node_nor_management(void **state)
                                      .file = firewall_case_file(text, "nodes/n2/host.fw", &arena)};
     const struct sdn_fw_chain chain =
         sdn_fw_nat_chain(&context, &peer, sdn_fw_nat_sources(context.input, &arena));
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(closed); i++) {
         assert_int_equal(decide(&chain, "lab", "10.5.0.7", closed[i]), SDN_FW_DROP);
         assert_int_equal(decide(&chain, "vmbr0", "10.10.10.7", closed[i]), SDN_FW_DROP);
@@ -186,7 +180,7 @@ static void test_a_guest_behind_nat_is_neither_node_nor_management(void **state)
     assert_null(sdn_fw_nat_translate(context.input, "10.10.10.7", "192.0.2.7", &arena));
 }
 
-static void test_a_rule_follows_its_card_into_the_bridge(void **state)
+static void test_a_rule_follows_its_card_into_the_bridge(void **)
 {
     static const char text[] =
         "== site\nmoved=eth0=vmbr5\n== firewall/cluster.fw\n[OPTIONS]\npolicy_in: ACCEPT\n"
@@ -195,7 +189,6 @@ static void test_a_rule_follows_its_card_into_the_bridge(void **state)
     struct sdn_fw_context context = {.input = firewall_case_input(text, &arena), .arena = &arena};
     const struct sdn_fw_chain chain =
         sdn_fw_node_chain(&context, firewall_case_file("", "nodes/n1/host.fw", &arena), SDN_FW_IN);
-    (void)state;
     assert_int_equal(decide(&chain, "eth0", "192.0.2.7", 9999), SDN_FW_DROP);
     assert_int_equal(decide(&chain, "vmbr5", "192.0.2.7", 9999), SDN_FW_DROP);
     assert_int_equal(decide(&chain, "vmbr0", "192.0.2.7", 9999), SDN_FW_ACCEPT);
@@ -211,7 +204,7 @@ static struct sdn_fw_holdings list_holdings(const char *own, const char *remote,
                                 &nics, "n1", arena);
 }
 
-static void test_connections_end_with_their_holder(void **state)
+static void test_connections_end_with_their_holder(void **)
 {
 #define NET(last, bridge, ip) "net0: hwaddr=BC:24:11:00:00:0" last ",bridge=" bridge ",ip=" ip "/24\n"
     static const struct {
@@ -230,7 +223,6 @@ static void test_connections_end_with_their_holder(void **state)
         {{"", NET("2", "lab", "10.5.0.5")}, {"", NET("2", "lab", "10.5.0.6")}, "10.5.0.5 "},
         {{NET("1", "lab", "192.0.2.1"), ""}, {"", ""}, "mac "}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const struct sdn_fw_holdings listed = list_holdings(cases[i].before[0], cases[i].before[1], &arena);
         ATL_BUF_AT_EXIT struct atl_buf saved = {0};
@@ -246,7 +238,7 @@ static void test_connections_end_with_their_holder(void **state)
     }
 }
 
-static void test_ids_are_unique_within_each_section(void **state)
+static void test_ids_are_unique_within_each_section(void **)
 {
     static const char text[] = "[RULES]\nIN DROP # [id=r0000001]\nIN DROP # [id=r0000001]\n"
                                "[group web]\nIN DROP # [id=r0000001]\n"
@@ -254,14 +246,13 @@ static void test_ids_are_unique_within_each_section(void **state)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_fw_file *file = atl_fw_file_read(ATL_FW_CLUSTER_PATH, text, strlen(text), &arena);
     const struct atl_fw_entry *rules = atl_fw_section_find(file, ATL_FW_RULES, NULL)->entries;
-    (void)state;
     assert_string_equal(rules[0].name, "r0000001");
     assert_string_equal(rules[1].name, "r0000002");
     assert_string_equal(rules[2].name, "r0000003");
     assert_string_equal(atl_fw_section_find(file, ATL_FW_GROUP, "web")->entries[0].name, "r0000001");
 }
 
-static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **state)
+static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **)
 {
     static const struct {
         const char *type;
@@ -269,7 +260,6 @@ static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **state)
         bool is_on;
     } cases[] = {
         {"in", "DROP", true}, {"out", "REJECT", true}, {"in", "ACCEPT", false}, {"group", "drop", false}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         Atoll__Firewall__V1__Rule rule = pb_firewall_rule();
         const struct sdn_fw_params params = {.rule = &rule};
@@ -282,7 +272,7 @@ static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **state)
     }
 }
 
-static void test_the_switch_of_a_guest_filters_unless_another_is_off(void **state)
+static void test_the_switch_of_a_guest_filters_unless_another_is_off(void **)
 {
     static const struct {
         const char *cluster;
@@ -297,7 +287,6 @@ static void test_the_switch_of_a_guest_filters_unless_another_is_off(void **stat
                  {"enable: 1", "enable: 1\nneeds_switches: 1", "", "the interface lacks firewall=1"},
                  {"enable: 1", "enable: 1\nneeds_switches: 1", ",firewall=1", ""}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *text =
             atl_arena_format(&arena, "== firewall/cluster.fw\n[OPTIONS]\n%s\n" GUEST "[OPTIONS]\n%s\n",
@@ -313,7 +302,7 @@ static void test_the_switch_of_a_guest_filters_unless_another_is_off(void **stat
     }
 }
 
-static void test_a_restore_keeps_the_switches_of_a_guest_that_is_on(void **state)
+static void test_a_restore_keeps_the_switches_of_a_guest_that_is_on(void **)
 {
     static const char *const cases[][3] = {
         {"[OPTIONS]\nenable: 0\n[RULES]\nIN DROP\n", "enable: 1", "[OPTIONS]\nenable: 1\n[RULES]\nIN DROP\n"},
@@ -322,7 +311,6 @@ static void test_a_restore_keeps_the_switches_of_a_guest_that_is_on(void **state
          "[OPTIONS]\nenable: 1\nneeds_switches: 1\n"},
         {"[OPTIONS]\nenable: 0\n", "enable: 0", "unchanged"}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *present = atl_arena_format(&arena, GUEST "[OPTIONS]\n%s\n", cases[i][1]);
         struct atl_fw_file *restored =

@@ -81,9 +81,8 @@ static void record_request(struct bench *bench, const char *json)
         atl_buf_printf(&bench->out, "refused: %s: %s\n", err.field, err.text);
 }
 
-static void requests_change_only_their_lines_as_recorded(void **state)
+static void requests_change_only_their_lines_as_recorded(void **)
 {
-    (void)state;
     struct sdn_link links[] = {{.name = "eno1", .index = 2, .physical = true, .up = true},
                                {.name = "eno2", .index = 3, .physical = true},
                                {.name = "eno3", .index = 4, .physical = true},
@@ -105,9 +104,8 @@ static void requests_change_only_their_lines_as_recorded(void **state)
     atl_arena_done(&bench.arena);
 }
 
-static void the_difference_hides_wireless_keys(void **state)
+static void the_difference_hides_wireless_keys(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *diff = sdn_host_diff("interfaces", "iface wl0 inet dhcp\n wpa-psk hidden\n",
                                      "iface wl0 inet dhcp\n wpa-psk hidden\n mtu 1400\n", &arena);
@@ -115,9 +113,8 @@ static void the_difference_hides_wireless_keys(void **state)
     assert_null(strstr(diff, " hidden"));
 }
 
-static void a_new_connection_does_not_make_up_for_a_cluster_link(void **state)
+static void a_new_connection_does_not_make_up_for_a_cluster_link(void **)
 {
-    (void)state;
     const char *reason = NULL;
     struct sdn_trial_view view = {.order = "", .route_fault = "route", .has_new_connection = true};
     assert_int_equal(sdn_trial_judge(&view, &reason), SDN_TRIAL_CONFIRM);
@@ -140,9 +137,8 @@ static const char *edit_text(const struct sdn_host_config *config, const char *j
     return text;
 }
 
-static void a_mistyped_key_stays_and_ovs_mtu_is_the_mtu(void **state)
+static void a_mistyped_key_stays_and_ovs_mtu_is_the_mtu(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_host_config *config =
         parse("iface vmbr1 inet manual\n bridge-ports none\n bridge-stop off\n"
@@ -157,10 +153,9 @@ static void a_mistyped_key_stays_and_ovs_mtu_is_the_mtu(void **state)
     assert_string_equal(strstr(text, " ovs_type"), " ovs_type OVSBridge\n ovs_mtu 1500\n");
 }
 
-static void a_second_vlan_aware_bridge_turns_the_option_of_ifupdown2_on(void **state)
+static void a_second_vlan_aware_bridge_turns_the_option_of_ifupdown2_on(void **)
 {
 #define AWARE(name) "iface " name " inet manual\n bridge-ports none\n bridge-vlan-aware yes\n"
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_file *two = &parse(AWARE("vmbr0") AWARE("vmbr1"), &arena)->file;
     static const char debian[] = "# a comment\n" SDN_IFUPDOWN2_OPTION "=0\nother=0\n";
@@ -172,9 +167,8 @@ static void a_second_vlan_aware_bridge_turns_the_option_of_ifupdown2_on(void **s
                         "other=0\n" SDN_IFUPDOWN2_OPTION "=1\n");
 }
 
-static void a_change_keeps_the_ports_of_all_lines(void **state)
+static void a_change_keeps_the_ports_of_all_lines(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_host_config *config = parse("iface vmbr1 inet manual\n bridge-ports ena\n bridge_ports "
                                                  "enb\niface vmbr1 inet6 manual\n bridge-ports enc\n",
@@ -187,9 +181,8 @@ static void a_change_keeps_the_ports_of_all_lines(void **state)
     assert_string_equal(sdn_iface_get(&parse(text, &arena)->file.ifaces[0], "bridge-ports"), "ena enb enc");
 }
 
-static void the_commands_of_other_interfaces_follow_the_uplink(void **state)
+static void the_commands_of_other_interfaces_follow_the_uplink(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_uplink_move move = {.uplink = "eth0", .bridge = "vmbr0"};
     const struct sdn_host_config *config = parse(

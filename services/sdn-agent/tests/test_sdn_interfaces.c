@@ -67,9 +67,8 @@ static const char *in_tree(const char *name)
     return path;
 }
 
-static void a_host_with_every_kind_of_interface_is_shown_as_recorded(void **state)
+static void a_host_with_every_kind_of_interface_is_shown_as_recorded(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct atl_buf text = {0};
     struct atl_buf out = {0};
@@ -100,9 +99,8 @@ static void a_host_with_every_kind_of_interface_is_shown_as_recorded(void **stat
     atl_arena_done(&arena);
 }
 
-static void addresses_take_a_prefix_or_a_netmask(void **state)
+static void addresses_take_a_prefix_or_a_netmask(void **)
 {
-    (void)state;
     static const struct {
         const char *address;
         const char *netmask;
@@ -139,9 +137,8 @@ static void addresses_take_a_prefix_or_a_netmask(void **state)
     }
 }
 
-static void the_type_filter_selects_matching_interfaces(void **state)
+static void the_type_filter_selects_matching_interfaces(void **)
 {
-    (void)state;
     Atoll__Network__V1__Interface bridge = ATOLL__NETWORK__V1__INTERFACE__INIT;
     char word[] = "bridge";
     bridge.type = word;
@@ -154,9 +151,8 @@ static void the_type_filter_selects_matching_interfaces(void **state)
     assert_false(sdn_show_passes(&bridge, "OVSBridge"));
 }
 
-static void binary_or_oversized_files_are_rejected(void **state)
+static void binary_or_oversized_files_are_rejected(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct sdn_file file = {0};
     char *large = atl_alloc0(SDN_TEXT_MAX + 2);
@@ -193,9 +189,8 @@ static const char *describe_file(const char *text, struct atl_arena *arena)
 static const char plain_bridge[] = "auto b0\niface b0 inet static\n address 10.0.0.1/24\n bridge-ports none\n"
                                    " atoll-nat yes\n atoll-dhcp-range 10.0.0.5 10.0.0.9\n# B\u00fcro\n";
 
-static void other_spellings_mean_the_same(void **state)
+static void other_spellings_mean_the_same(void **)
 {
-    (void)state;
     static const char *const texts[] = {
         "\ufeffauto b0\r\niface b0 inet static\r\n address \\\r\n 10.0.0.1/24\r\n bridge-ports none\r\n"
         " atoll-nat yes\r\n atoll-dhcp-range 10.0.0.5, 10.0.0.9\r\n# B\u00fcro",
@@ -209,9 +204,8 @@ static void other_spellings_mean_the_same(void **state)
         assert_string_equal(describe_file(texts[i], &arena), plain);
 }
 
-static void a_warning_names_file_line_and_word(void **state)
+static void a_warning_names_file_line_and_word(void **)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"bridge_prts eno1", "8: 'bridge_prts': unknown key (did you mean 'bridge-ports'?)"},
         {"atoll-dns yes", "8: 'atoll-dns': unknown key"},
@@ -237,9 +231,8 @@ static void a_warning_names_file_line_and_word(void **state)
     }
 }
 
-static void commands_stay_whole_and_wireless_keys_are_hidden(void **state)
+static void commands_stay_whole_and_wireless_keys_are_hidden(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *got =
         describe_file("iface wl0 inet dhcp\n up echo 'A # b'\n wpa-psk hidden\n dns-search lan\n", &arena);

@@ -332,10 +332,9 @@ static size_t check_field(enum sdn_config_file file, const struct atl_field *fie
     return failures;
 }
 
-static void each_setting_of_the_zones_acts_is_refused_or_warns(void **state)
+static void each_setting_of_the_zones_acts_is_refused_or_warns(void **)
 {
     size_t failures = 0;
-    (void)state;
     for (enum sdn_config_file file = 0; file < ATL_COUNT(samples_by_file); file++) {
         const struct atl_message *table = sdn_file_kinds[file].table;
         for (const struct atl_field *field = table->fields; field < table->fields + table->count; field++) {
@@ -362,10 +361,9 @@ static bool has_scene(enum sdn_config_file file, const char *type, struct atl_ar
     return is_found;
 }
 
-static void each_type_has_a_valid_scene_or_is_not_implemented(void **state)
+static void each_type_has_a_valid_scene_or_is_not_implemented(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (enum sdn_config_file file = 0; file < ATL_COUNT(samples_by_file); file++) {
         for (const char *const *type = atl_message_field(sdn_file_kinds[file].table, "type")->values;
              *type != NULL; type++) {
@@ -482,11 +480,10 @@ static size_t check_option(enum atl_fw_scope scope, const struct atl_field *fiel
     return failures;
 }
 
-static void each_option_of_the_firewall_acts_or_warns(void **state)
+static void each_option_of_the_firewall_acts_or_warns(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     size_t failures = 0;
-    (void)state;
     for (enum atl_fw_scope scope = 0; scope < ATL_FW_SCOPES; scope++) {
         const struct atl_message *table = atl_fw_options_table(scope);
         for (const struct atl_field *field = table->fields; field < table->fields + table->count; field++) {
@@ -499,14 +496,13 @@ static void each_option_of_the_firewall_acts_or_warns(void **state)
     assert_int_equal(failures, 0);
 }
 
-static void a_timeout_beyond_the_kernels_limit_is_capped_with_a_warning(void **state)
+static void a_timeout_beyond_the_kernels_limit_is_capped_with_a_warning(void **)
 {
     static const char text[] = "[OPTIONS]\nnf_conntrack_tcp_timeout_established: 999999999\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_fw_file *node =
         atl_fw_file_read(firewall_paths[ATL_FW_NODE], text, strlen(text), &arena);
     struct atl_warnings warnings = {.arena = &arena};
-    (void)state;
     assert_string_equal(sdn_fw_kernel_of(node).sysctls[1].value, "2000000");
     sdn_fw_options_check(firewall_case_file("", ATL_FW_CLUSTER_PATH, &arena), node, &warnings);
     assert_int_equal(warnings.count, 1);

@@ -242,12 +242,11 @@ static void ports_are_read_from_the_current_settings_and_from_records(void **sta
                  sdn_is_port_name("tap100i0\""));
 }
 
-static void the_base_rule_is_read_back_unless_it_was_damaged(void **state)
+static void the_base_rule_is_read_back_unless_it_was_damaged(void **)
 {
     ATL_CLEANUP(sdn_port_rules_done) struct sdn_port_rules rules = {0};
     ATL_CLEANUP(sdn_port_rules_done) struct sdn_port_rules read = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    (void)state;
     sdn_port_rules_put(&rules, SDN_SET_GUESTS, "veth101i0", true, NULL);
     sdn_port_rules_put(&rules, SDN_SET_GUESTS, "tap100i0", true, NULL);
     sdn_port_rules_put(&rules, SDN_SET_ADMITTED, "tap100i0", true, NULL);

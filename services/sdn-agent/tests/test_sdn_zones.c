@@ -9,11 +9,10 @@
 
 #define FOLDER "services/sdn-agent/tests/"
 
-static void test_cases_compile_as_recorded(void **state)
+static void test_cases_compile_as_recorded(void **)
 {
     static const char *const cases[] = {"vlan", "vxlan", "evpn", "underlay", "wireguard"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_BUF_AT_EXIT struct atl_buf text = {0};
         struct atl_error err = {0};
@@ -25,7 +24,7 @@ static void test_cases_compile_as_recorded(void **state)
     }
 }
 
-static void test_faults_name_line_and_word(void **state)
+static void test_faults_name_line_and_word(void **)
 {
     static const char *const cases[] = {
         "== zones.cfg\nsimple: aa\n\nvlan: bb\n\tmtu 1500\n",
@@ -49,22 +48,20 @@ static void test_faults_name_line_and_word(void **state)
         "w2\n\tip_prefix 10.6.0.0/24\n\tall_nodes 1\n"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
         atl_buf_printf(&out, "%s\n", zones_case_compile(cases[i], &arena));
     atl_test_golden(FOLDER "golden/faults.txt", out.data);
 }
 
-static void test_a_foreign_frr_configuration_stays(void **state)
+static void test_a_foreign_frr_configuration_stays(void **)
 {
-    (void)state;
     assert_true(sdn_frr_may_replace("# comment\nlog syslog informational\nno ipv6 forwarding\n"));
     assert_true(sdn_frr_may_replace("frr defaults datacenter\n" SDN_FRR_MARK "\nrouter bgp 1\n"));
     assert_false(sdn_frr_may_replace("log syslog\nrouter bgp 1\n"));
     assert_false(sdn_frr_may_replace("ip route 10.0.0.0/8 eth0\n"));
 }
 
-static void test_a_gateway_takes_no_network_of_the_node(void **state)
+static void test_a_gateway_takes_no_network_of_the_node(void **)
 {
     static const struct {
         const char *network;
@@ -84,7 +81,6 @@ static void test_a_gateway_takes_no_network_of_the_node(void **state)
                  {"203.0.113.66-32", "203.0.113.1", NULL, true},
                  {"10.41.0.0-24", "10.41.0.1", NULL, true}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *result = zones_case_compile(
             atl_arena_format(&arena,
@@ -103,7 +99,7 @@ static void test_a_gateway_takes_no_network_of_the_node(void **state)
     }
 }
 
-static void test_rt_import_keeps_the_routes_of_nodes_in_other_systems(void **state)
+static void test_rt_import_keeps_the_routes_of_nodes_in_other_systems(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *result = zones_case_compile(
@@ -112,7 +108,6 @@ static void test_rt_import_keeps_the_routes_of_nodes_in_other_systems(void **sta
         "bgp: b1\n\tnode n1\n\tasn 65101\n\tebgp 1\n\tpeers 10.0.0.254\n\n"
         "bgp: b2\n\tnode n2\n\tasn 65102\n\tebgp 1\n\tpeers 10.0.0.254\n",
         &arena);
-    (void)state;
     assert_non_null(strstr(result, "import 65000:100\n  route-target import 65101:100\n"
                                    "  route-target import 65102:100\n  route-target import 64999:7\n"));
 }
@@ -151,11 +146,10 @@ static struct key_case make_key_case(const char *node, const char *members, stru
                              .arena = arena};
 }
 
-static void test_a_node_changes_its_key_once_the_others_can_know_it(void **state)
+static void test_a_node_changes_its_key_once_the_others_can_know_it(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct key_case node = make_key_case("n1", "\tall_nodes 1\n", &arena);
-    (void)state;
     node.facts.published = hold_keys(&node, 0);
     assert_false(node.facts.published->key[0]->has_private_key);
 
@@ -169,23 +163,21 @@ static void test_a_node_changes_its_key_once_the_others_can_know_it(void **state
     assert_int_equal(node.keys_made, 2);
 }
 
-static void test_an_external_node_keeps_the_keys_from_changing(void **state)
+static void test_an_external_node_keeps_the_keys_from_changing(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct key_case node =
         make_key_case("n1", "\nwireguard_node: wg_n1\n\nwireguard_node: wg_far\n\trole external\n", &arena);
-    (void)state;
     node.facts.published = hold_keys(&node, 0);
     (void)hold_keys(&node, 1);
     assert_int_equal(node.keys_made, 1);
 }
 
-static void test_nodes_take_free_addresses_and_drop_removed_nodes(void **state)
+static void test_nodes_take_free_addresses_and_drop_removed_nodes(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct key_case first = make_key_case("n1", "\tall_nodes 1\n", &arena);
     struct key_case second = make_key_case("n2", "\tall_nodes 1\n", &arena);
-    (void)state;
     first.facts.published = hold_keys(&second, 0);
     second.facts.published = first.facts.published = hold_keys(&first, 0);
     assert_string_equal(sdn_keys_find(hold_keys(&second, 0), "wg", "n1")->address, "10.5.0.2");
@@ -201,7 +193,7 @@ static bool has_link_except_gone(const char *name)
     return strcmp(name, "gone") != 0;
 }
 
-static void test_a_line_that_frr_has_dropped_is_noticed(void **state)
+static void test_a_line_that_frr_has_dropped_is_noticed(void **)
 {
     static const char wanted[] =
         "interface gone\n ip router openfabric ring\nexit\n"
@@ -209,14 +201,13 @@ static void test_a_line_that_frr_has_dropped_is_noticed(void **state)
     static const char dropped[] = "interface eth0\n ip router openfabric ring\nexit\n!\n"
                                   "interface eth1\n ipv6 router openfabric ring\nexit\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     assert_string_equal(sdn_frr_find_unrouted_link(wanted, dropped, has_link_except_gone, &arena) ?: "",
                         "eth1");
     assert_null(
         sdn_frr_find_unrouted_link(wanted, strstr(wanted, "interface eth1"), has_link_except_gone, &arena));
 }
 
-static void test_a_tunnel_takes_strangers_only_if_it_must(void **state)
+static void test_a_tunnel_takes_strangers_only_if_it_must(void **)
 {
 #define EVPN_ZONE "evpn: aa\n\tcontroller ev\n\tvrf-vxlan 9\n== controllers.cfg\nevpn: ev\n\tasn 65000\n"
 #define PEERS     "\tpeers 10.0.0.1,10.0.0.7\n"
@@ -231,7 +222,6 @@ static void test_a_tunnel_takes_strangers_only_if_it_must(void **state)
         {EVPN_ZONE, "} ip daddr 10.0.0.1 ip saddr { 10.0.0.2, 10.0.0.3 } accept\n"},
         {(EVPN_ZONE PEERS), "} ip daddr 10.0.0.1 accept\n"}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *text = zones_case_compile(
             atl_arena_format(&arena, "== vnets.cfg\nvnet: v1\n\tzone aa\n\ttag 5\n== zones.cfg\n%s",

@@ -64,10 +64,9 @@ const struct sdn_config *sdn_zones_pending(struct sdn *sdn)
     return &sdn->zones->pending->config;
 }
 
-static void on_file_change(const char *path, const struct atl_file *file, void *user)
+static void on_file_change(const char *path, const struct atl_file *, void *user)
 {
     struct sdn_zones *zones = user;
-    (void)file;
     if (atl_text_begins(path, SDN_RUNNING_FOLDER) || strcmp(path, SDN_VERSION_PATH) == 0)
         sdn_snapshot_release(&zones->running);
     for (enum sdn_config_file kind = 0; kind < SDN_CONFIG_FILES; kind++)

@@ -101,10 +101,9 @@ static void enable_forwarding(struct sdn *sdn, struct sdn_pass *pass)
         sdn_pass_report(pass, false, "the node routes no IPv6 until you set net.ipv6.conf.all.forwarding=1");
 }
 
-static void on_published(const struct atl_txn_result *result, void *user)
+static void on_published(const struct atl_txn_result *result, void *)
 {
     (void)result; /* the next pass compares again */
-    (void)user;
 }
 
 static void publish_ends(const struct sdn *sdn, struct sdn_pass *pass)
@@ -206,11 +205,9 @@ void sdn_zones_on_kernel_change(struct sdn_zones *zones)
         schedule_pass(zones, KERNEL_DELAY);
 }
 
-static void on_facts_change(const char *path, const struct atl_file *file, void *user)
+static void on_facts_change(const char *, const struct atl_file *, void *user)
 {
     struct sdn_zones *zones = user;
-    (void)path;
-    (void)file;
     if (!is_idle(zones))
         schedule_pass(zones, GUESTS_DELAY);
 }

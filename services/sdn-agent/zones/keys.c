@@ -74,10 +74,9 @@ static enum atl_code update_held(const struct sdn *sdn, struct sdn_pass *pass, s
                : atl_fs_replace(path, bytes.data, bytes.len, NULL, err);
 }
 
-static void on_keys_sent(const struct atl_txn_result *result, void *user)
+static void on_keys_sent(const struct atl_txn_result *result, void *)
 {
     (void)result; /* a change of the file starts the next pass, which compares again */
-    (void)user;
 }
 
 enum atl_code sdn_keys_provide(const struct sdn *sdn, struct sdn_pass *pass, struct atl_error *err)

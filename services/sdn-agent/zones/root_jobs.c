@@ -9,10 +9,9 @@
 
 #define JOB_TIMEOUT (150 * ATL_SECOND)
 
-static void on_done(const struct atl_error *error, const ProtobufCMessage *result, void *user)
+static void on_done(const struct atl_error *error, const ProtobufCMessage *, void *user)
 {
     struct sdn_root_job *job = user;
-    (void)result;
     job->op = NULL;
     if (error->code != ATL_OK && job->error.code == ATL_OK && job->was_needed)
         atl_log(ATL_WARNING, "zones-problem", "%s", error->text);

@@ -101,11 +101,9 @@ static void warn_of_idle_settings(struct atl_request *request, const struct sdn_
 }
 
 static enum atl_code make_apply(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
+                                struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
     struct apply_op *op = user;
-    (void)errors;
     enum atl_code code = use_lock(op, (const void *)input, txn, err);
     if (code == ATL_OK)
         code = sdn_check_files(op->zones->sdn, "nothing was applied", atl_request_arena(request), err);
@@ -118,27 +116,21 @@ static enum atl_code make_apply(struct atl_request *request, const ProtobufCMess
     return code;
 }
 
-static enum atl_code make_rollback(struct atl_request *request, const ProtobufCMessage *input,
-                                   struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                   struct atl_error *err)
+static enum atl_code make_rollback(struct atl_request *, const ProtobufCMessage *input, struct atl_txn *txn,
+                                   void *user, struct atl_errors *, struct atl_error *err)
 {
     const struct apply_op *op = user;
-    (void)request;
-    (void)errors;
     copy_files(op->zones, SDN_RUNNING_FOLDER, SDN_FILES_FOLDER, txn);
     return use_lock(op, (const void *)input, txn, err);
 }
 
-static enum atl_code make_lock(struct atl_request *request, const ProtobufCMessage *input,
-                               struct atl_txn *txn, void *user, struct atl_errors *errors,
-                               struct atl_error *err)
+static enum atl_code make_lock(struct atl_request *, const ProtobufCMessage *input, struct atl_txn *txn,
+                               void *user, struct atl_errors *, struct atl_error *err)
 {
     const Atoll__Sdn__V1__LockRequest *params = (const void *)input;
     struct apply_op *op = user;
     struct sdn *sdn = op->zones->sdn;
     char digest[ATL_DIGEST_SIZE];
-    (void)request;
-    (void)errors;
     if (sdn_file_compare(op->zones, SDN_LOCK_PATH, txn) != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the configuration is already locked");
     if (!params->allow_pending && sdn_config_differs(sdn_zones_running(sdn), sdn_zones_pending(sdn)))
@@ -150,14 +142,11 @@ static enum atl_code make_lock(struct atl_request *request, const ProtobufCMessa
     return ATL_OK;
 }
 
-static enum atl_code make_unlock(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
+static enum atl_code make_unlock(struct atl_request *, const ProtobufCMessage *input, struct atl_txn *txn,
+                                 void *user, struct atl_errors *, struct atl_error *err)
 {
     const Atoll__Sdn__V1__UnlockRequest *params = (const void *)input;
     const struct apply_op *op = user;
-    (void)request;
-    (void)errors;
     if (atl_tree_cache_get(op->zones->sdn->tree_cache, SDN_LOCK_PATH) == NULL)
         return ATL_OK;
     atl_txn_delete(txn, SDN_LOCK_PATH);
@@ -227,8 +216,7 @@ static enum atl_code edit_network(struct atl_request *request, const ProtobufCMe
 }
 
 static enum atl_code make_network(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
+                                  struct atl_txn *txn, void *user, struct atl_errors *, struct atl_error *err)
 {
     static const char *const folders[] = {SDN_FILES_FOLDER, SDN_RUNNING_FOLDER};
     struct apply_op *op = user;
@@ -237,7 +225,6 @@ static enum atl_code make_network(struct atl_request *request, const ProtobufCMe
     const size_t fabric_counts[] = {configs[0].files[SDN_FABRICS].count, configs[1].files[SDN_FABRICS].count};
     struct sdn_private_edit edit = {.configs = {&configs[0], &configs[1]}, .arena = arena};
     const char *token = atl_message_text(atl_request_rpc(request)->input, input, "lock-token", arena);
-    (void)errors;
     enum atl_code code = sdn_files_check_lock(op->zones, token, txn, err);
     if (code == ATL_OK)
         code = edit_network(request, input, op->zones->sdn, &edit, err);

@@ -114,10 +114,9 @@ static void on_tick(void *user)
         finish(op);
 }
 
-static void on_frames(void *user, unsigned int events)
+static void on_frames(void *user, unsigned int)
 {
     struct sdn_probe_op *op = user;
-    (void)events;
     for (int i = 0; i < READS_PER_EVENT; i++) {
         uint8_t frame[SDN_PROBE_HEADER_BYTES + SDN_PROBE_SMALL_BYTES];
         struct sockaddr_ll from = {0};

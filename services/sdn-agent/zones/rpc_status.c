@@ -37,9 +37,8 @@ static const char *status_of(struct sdn_zones *zones, const char *error)
 }
 
 static void rpc_list_zones(struct sdn_zones *zones, struct atl_request *request,
-                           const Atoll__Sdn__V1__NodeRequest *in)
+                           const Atoll__Sdn__V1__NodeRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_objects *sections = &sdn_zones_running(zones->sdn)->files[SDN_ZONES];
     const struct sdn_problems problems = sdn_current_problems(zones, arena);

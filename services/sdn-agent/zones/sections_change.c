@@ -77,12 +77,9 @@ static enum atl_code edit_section(const struct sdn_section_request *query, struc
     return ATL_OK;
 }
 
-static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
+static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *, struct atl_txn *txn,
+                                 void *user, struct atl_errors *, struct atl_error *err)
 {
-    (void)input;
-    (void)errors;
     const struct sdn_section_request *query = user;
     const struct sdn_zones *zones = query->sdn->zones;
     ATL_TRY(guard_change(query, atl_request_rpc(request)->verb, txn, err));
@@ -96,9 +93,8 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
     return sdn_file_put(&config, SDN_FILES_FOLDER, query->file, txn, err);
 }
 
-enum atl_code sdn_sections_change(const struct sdn_section_request *query, struct atl_error *err)
+enum atl_code sdn_sections_change(const struct sdn_section_request *query, struct atl_error *)
 {
-    (void)err;
     const struct atl_edit edit = {.request = query->request,
                                   .input = query->input,
                                   .output = &pb_task_nothing_new(query->arena)->base,

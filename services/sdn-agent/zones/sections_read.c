@@ -143,9 +143,8 @@ enum atl_code sdn_sections_get(const struct sdn_section_request *query, struct a
     return atl_request_reply(query->request, row);
 }
 
-enum atl_code sdn_sections_list_fabrics(const struct sdn_section_request *query, struct atl_error *err)
+enum atl_code sdn_sections_list_fabrics(const struct sdn_section_request *query, struct atl_error *)
 {
-    (void)err;
     struct sdn_section_request members = *query;
     members.is_member = true;
     members.row = &atl_msg_sdn_v1_MemberRow;
@@ -156,9 +155,8 @@ enum atl_code sdn_sections_list_fabrics(const struct sdn_section_request *query,
     return atl_request_reply(query->request, &reply.base);
 }
 
-enum atl_code sdn_sections_list_route_maps(const struct sdn_section_request *query, struct atl_error *err)
+enum atl_code sdn_sections_list_route_maps(const struct sdn_section_request *query, struct atl_error *)
 {
-    (void)err;
     Atoll__Sdn__V1__RouteMapList reply = pb_sdn_route_map_list();
     size_t count = 0;
     size_t capacity = 0;

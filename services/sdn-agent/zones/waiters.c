@@ -104,10 +104,9 @@ void sdn_waiters_refuse(struct sdn_zones *zones)
             refuse(ATL_STEAL(zones->waiters[i].request), "sdn-agent is restarting");
 }
 
-static void on_timeout(struct atl_request *request, bool cancelled, void *user)
+static void on_timeout(struct atl_request *request, bool, void *user)
 {
     struct sdn_waiter *waiter = user;
-    (void)cancelled;
     waiter->request = NULL;
     refuse(request, "the node is still applying them");
 }

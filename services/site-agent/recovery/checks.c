@@ -90,8 +90,7 @@ static enum atl_code try_check(struct site_guest_run *guest_run, const char *che
                : atl_fail(err, ATL_E_STATE, NULL, "nothing listens on port %" PRIu32, guest_run->group->port);
 }
 
-enum atl_code site_step_verify(ATL_UNUSED struct site_run *run, struct site_guest_run *guest_run,
-                               struct atl_error *err)
+enum atl_code site_step_verify(struct site_run *, struct site_guest_run *guest_run, struct atl_error *err)
 {
     const Atoll__Recovery__V1__Group *group = guest_run->group;
     const char *check = group != NULL && group->check != NULL ? group->check : "running";

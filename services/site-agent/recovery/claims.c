@@ -151,8 +151,8 @@ void site_claims_review(struct site_run *run)
     }
 }
 
-static enum atl_code list_claims(struct atl_oneshot *call,
-                                 ATL_UNUSED const Atoll__Recovery__V1__ListRequest *in, struct atl_error *err)
+static enum atl_code list_claims(struct atl_oneshot *call, const Atoll__Recovery__V1__ListRequest *,
+                                 struct atl_error *err)
 {
     struct claims claims;
     struct site_file plans;
@@ -216,7 +216,7 @@ static bool is_claim_due(struct watch *watch, const Atoll__Recovery__V1__Claim *
            look_at_site(watch, claim->site)->is_known;
 }
 
-static enum atl_code tend_claims(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code tend_claims(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct claims claims;
     struct watch watch;

@@ -39,7 +39,7 @@ static bool needs_check(struct site_run *run)
            (last != NULL && last->head->ended > check->head->ended);
 }
 
-static enum atl_code review_plans(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code review_plans(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     SITE_RUN_AT_EXIT struct site_run run = {.verb = SITE_CHECK};
     ATL_TRY(find_due_plan(call, needs_check, err));
@@ -63,8 +63,7 @@ static bool needs_rehearsal(struct site_run *run)
            next <= atl_clock_wall_seconds();
 }
 
-static enum atl_code rehearse_on_schedule(struct atl_oneshot *call, ATL_UNUSED const void *in,
-                                          struct atl_error *err)
+static enum atl_code rehearse_on_schedule(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     if (call->task == NULL)
         return find_due_plan(call, needs_rehearsal, err);
@@ -87,7 +86,7 @@ static bool needs_tending(struct site_run *run)
            (run->state->stage_node != NULL || can_fence(run));
 }
 
-static enum atl_code tend_plan(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code tend_plan(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     if (call->task == NULL)
         return find_due_plan(call, needs_tending, err);

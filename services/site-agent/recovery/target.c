@@ -232,8 +232,7 @@ enum atl_code site_step_release(struct site_run *run, struct site_guest_run *gue
     return ATL_OK;
 }
 
-enum atl_code site_step_start(ATL_UNUSED struct site_run *run, struct site_guest_run *guest_run,
-                              struct atl_error *err)
+enum atl_code site_step_start(struct site_run *, struct site_guest_run *guest_run, struct atl_error *err)
 {
     bool runs = guest_run->turn > 0;
     if (!runs)

@@ -25,14 +25,14 @@ atl_ns atl_clock_monotonic(void)
     return site.now;
 }
 
-bool atl_wait_sleep(atl_ns time, ATL_UNUSED const atomic_bool *cancel)
+bool atl_wait_sleep(atl_ns time, const atomic_bool *)
 {
     site.now += time;
     return true;
 }
 
 /* These tests have no own task. */
-const atomic_bool *atl_task_cancel(ATL_UNUSED const struct atl_task *task)
+const atomic_bool *atl_task_cancel(const struct atl_task *)
 {
     fail();
     return NULL;
@@ -43,13 +43,12 @@ bool atl_task_stopped(const struct atl_task *task)
     return atomic_load(atl_task_cancel(task));
 }
 
-void atl_task_progress(ATL_UNUSED struct atl_task *task, ATL_UNUSED double done,
-                       ATL_UNUSED const char *format, ...)
+void atl_task_progress(struct atl_task *, double, const char *, ...)
 {
     fail();
 }
 
-void atl_task_warn(ATL_UNUSED struct atl_task *task, ATL_UNUSED const char *format, ...)
+void atl_task_warn(struct atl_task *, const char *, ...)
 {
     fail();
 }
@@ -90,7 +89,7 @@ static enum atl_code wait_at_site(long refusal, long status)
     return atl_client_wait_task(&client, UPID, (struct atl_client_wait){.patience = 2 * ATL_MINUTE}, NULL);
 }
 
-static void a_site_that_refuses_to_hold_the_request_is_polled(ATL_UNUSED void **state)
+static void a_site_that_refuses_to_hold_the_request_is_polled(void **)
 {
     static const long refusals[] = {400, 501};
     for (size_t i = 0; i < ATL_COUNT(refusals); i++) {
@@ -136,7 +135,7 @@ static void assert_devices_stay(const struct site_guest_settings *settings, stru
     assert_true(atl_text_begins(error.text, "net0: ") && strstr(error.text, "later") != NULL);
 }
 
-static void a_device_of_a_newer_site_does_not_vanish(ATL_UNUSED void **state)
+static void a_device_of_a_newer_site_does_not_vanish(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct site_guest_settings settings = read_settings(
@@ -154,7 +153,7 @@ static void a_device_of_a_newer_site_does_not_vanish(ATL_UNUSED void **state)
     assert_devices_stay(&settings, &arena);
 }
 
-static void only_a_setting_of_the_host_widens_the_token_of_a_move(ATL_UNUSED void **state)
+static void only_a_setting_of_the_host_widens_the_token_of_a_move(void **)
 {
     static const struct atl_param cases[] = {
         {"", "{\"data\":{\"unprivileged\":\"1\",\"features\":\"nesting=1,later=0\"}}"},
@@ -170,7 +169,7 @@ static void only_a_setting_of_the_host_widens_the_token_of_a_move(ATL_UNUSED voi
     }
 }
 
-static void only_neighbouring_releases_share_a_link(ATL_UNUSED void **state)
+static void only_neighbouring_releases_share_a_link(void **)
 {
     static const struct {
         const char *own, *repoid, *refusal;

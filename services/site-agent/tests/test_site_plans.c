@@ -9,7 +9,7 @@
 #include "pure/base/array.h"
 #include "pure/codec/json_write.h"
 
-static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
+static void no_verb_overwrites_a_guest_at_its_own_site(void **)
 {
     const unsigned int writes = SITE_STEP(SITE_COPY_AHEAD) | SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_SWITCH);
     const unsigned int closes = SITE_STEP(SITE_STOP) | SITE_STEP(SITE_BACKUP) | SITE_STEP(SITE_LOCK);
@@ -33,7 +33,7 @@ static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
     }
 }
 
-static void the_newest_sound_backup_counts(ATL_UNUSED void **state)
+static void the_newest_sound_backup_counts(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *body = atl_json_format(
@@ -57,7 +57,7 @@ static void the_newest_sound_backup_counts(ATL_UNUSED void **state)
     assert_null(site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 10, NULL, NULL}));
 }
 
-static void nothing_of_a_former_guest_counts(ATL_UNUSED void **state)
+static void nothing_of_a_former_guest_counts(void **)
 {
     char first[] = "1", second[] = "2", volid[] = "a";
     Atoll__Recovery__V1__Member known = {.identity = first};
@@ -76,7 +76,7 @@ static void nothing_of_a_former_guest_counts(ATL_UNUSED void **state)
     assert_int_equal(site_member_match(&member, "3", true), ATL_GUEST_OTHER);
 }
 
-static void a_return_without_identities_counts_only_for_its_guest(ATL_UNUSED void **state)
+static void a_return_without_identities_counts_only_for_its_guest(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char type[] = "lxc";
@@ -94,7 +94,7 @@ static void a_return_without_identities_counts_only_for_its_guest(ATL_UNUSED voi
 }
 
 /* The backups that a broken restore has used may be pruned later. */
-static void a_torn_copy_is_never_the_newest_data(ATL_UNUSED void **state)
+static void a_torn_copy_is_never_the_newest_data(void **)
 {
     char type[] = "qemu";
     Atoll__Recovery__V1__Member member = {.type = type, .copy_time = 20};
@@ -116,7 +116,7 @@ static Atoll__Recovery__V1__Need *make_need(const char *kind, const char *letter
     return letters != NULL ? need : NULL;
 }
 
-static void only_carried_permissions_are_revoked(ATL_UNUSED void **state)
+static void only_carried_permissions_are_revoked(void **)
 {
     static const struct {
         const char *wanted, *present, *carried;
@@ -139,7 +139,7 @@ static void only_carried_permissions_are_revoked(ATL_UNUSED void **state)
     }
 }
 
-static void only_untouched_objects_of_the_plan_are_updated(ATL_UNUSED void **state)
+static void only_untouched_objects_of_the_plan_are_updated(void **)
 {
     static const struct {
         const char *kind, *present, *carried;
@@ -174,7 +174,7 @@ static void only_untouched_objects_of_the_plan_are_updated(ATL_UNUSED void **sta
     assert_string_equal(site_need_map_pools("a:x", mapped, true, &arena)->forms[0], forms[0]);
 }
 
-static void a_flood_of_changes_pushes_no_rule_out(ATL_UNUSED void **state)
+static void a_flood_of_changes_pushes_no_rule_out(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Recovery__V1__State plan = pb_recovery_state();
@@ -196,7 +196,7 @@ static struct site_devices read_container(const char *file, struct atl_arena *ar
     return site_devices_read("lxc", &settings.all, arena);
 }
 
-static void devices_find_their_places_on_the_way_back(ATL_UNUSED void **state)
+static void devices_find_their_places_on_the_way_back(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct site_devices there =
@@ -210,7 +210,7 @@ static void devices_find_their_places_on_the_way_back(ATL_UNUSED void **state)
         assert_string_equal(site_mapping_apply(&back, &here.items[i], &arena), wanted[i]);
 }
 
-static void a_volume_outside_the_backup_is_noticed(ATL_UNUSED void **state)
+static void a_volume_outside_the_backup_is_noticed(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct site_devices devices =
@@ -231,7 +231,7 @@ static void a_volume_outside_the_backup_is_noticed(ATL_UNUSED void **state)
     assert_string_equal(site_devices_find_stayed(&present, &stored), "mp0");
 }
 
-static void a_port_counts_if_others_can_reach_it(ATL_UNUSED void **state)
+static void a_port_counts_if_others_can_reach_it(void **)
 {
     const char *table =
         "   0: 0100007F:0019 00000000:0000 0A 0\n   1: 0200000A:0050 0100000A:9C40 01 0\n"

@@ -80,7 +80,7 @@ static size_t compare_methods(const char *privilege, const char *path)
     return passed;
 }
 
-static void no_privilege_opens_more_methods_than_at_home(ATL_UNUSED void **state)
+static void no_privilege_opens_more_methods_than_at_home(void **)
 {
     size_t effective = 0;
     for (size_t i = 0; i < atl_priv_count; i++) {
@@ -91,7 +91,7 @@ static void no_privilege_opens_more_methods_than_at_home(ATL_UNUSED void **state
     assert_int_equal(effective, 7); /* VM.GuestAgent.Unrestricted includes VM.GuestAgent.Audit */
 }
 
-static void rules_reach_a_guest_as_the_manual_says(ATL_UNUSED void **state)
+static void rules_reach_a_guest_as_the_manual_says(void **)
 {
     static const struct {
         const char *id, *rules, *parameter;
@@ -122,7 +122,7 @@ static void rules_reach_a_guest_as_the_manual_says(ATL_UNUSED void **state)
     }
 }
 
-static void a_parameter_cannot_change_the_path(ATL_UNUSED void **state)
+static void a_parameter_cannot_change_the_path(void **)
 {
     static const char *const nodes[] = {"n", "..", "", "n%2Fqemu", "n%252F"};
     for (size_t i = 0; i < ATL_COUNT(nodes); i++) {
@@ -141,7 +141,7 @@ static void a_parameter_cannot_change_the_path(ATL_UNUSED void **state)
     }
 }
 
-static void only_json_comes_back(ATL_UNUSED void **state)
+static void only_json_comes_back(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_int_equal(site_answer_read(200, "", "<script>", &arena)->status, 502);
@@ -151,7 +151,7 @@ static void only_json_comes_back(ATL_UNUSED void **state)
                         "{\"data\":null,\"message\":\"no such VM\"}");
 }
 
-static void a_proof_holds_for_one_nonce_and_one_list(ATL_UNUSED void **state)
+static void a_proof_holds_for_one_nonce_and_one_list(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *secret = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAE=";
@@ -162,7 +162,7 @@ static void a_proof_holds_for_one_nonce_and_one_list(ATL_UNUSED void **state)
     assert_false(atl_site_proof_verify(key, "one", "AA,BB", signature));
 }
 
-static void addresses_and_tokens_work_as_people_write_them(ATL_UNUSED void **state)
+static void addresses_and_tokens_work_as_people_write_them(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const wanted[] = {"a:8006", "b:443", "[fd00::1]:8006", "[fd00::2]:9",
@@ -196,9 +196,8 @@ static bool may_audit_guest(const char *rules, const char *bound, bool is_listed
     return site_viewer_sees(&user.viewer, &row) == SITE_WHOLE;
 }
 
-static void a_rule_on_a_guest_does_not_reach_the_next_with_its_id(void **state)
+static void a_rule_on_a_guest_does_not_reach_the_next_with_its_id(void **)
 {
-    (void)state;
     const char *own = "acl:1:/sites/b/vms/100:ann@pve:PVEVMUser:\n";
     const char *all = "acl:1:/sites/b:ann@pve:PVEVMUser:\n";
     const char *closed = "acl:1:/sites/b:ann@pve:PVEVMUser:\nacl:1:/sites/b/vms/100:ann@pve:NoAccess:\n";
@@ -211,7 +210,7 @@ static void a_rule_on_a_guest_does_not_reach_the_next_with_its_id(void **state)
     assert_false(may_audit_guest(own, "", false));
 }
 
-static void a_guest_without_an_identity_ends_when_a_newer_list_lacks_it(void **state)
+static void a_guest_without_an_identity_ends_when_a_newer_list_lacks_it(void **)
 {
 #define STORAGE_ROW "[{\"id\":\"storage/n1/local\",\"type\":\"storage\"}]"
     static const struct {
@@ -223,7 +222,6 @@ static void a_guest_without_an_identity_ends_when_a_newer_list_lacks_it(void **s
                  {STORAGE_ROW, OLD_IDENTITY, 6, false},
                  {"[{\"id\":\"node/n1\",\"type\":\"node\"}]", "", 6, false},
                  {"[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"vmid\":100}]", "", 6, false}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_JSON_AT_EXIT json_object *list = json_tokener_parse(cases[i].list);
         struct site_rows *rows = site_rows_new("b", SITE_RESOURCES, list);

@@ -413,7 +413,7 @@ static void take_event(struct sim *sim)
         act_at_site(sim, index);
 }
 
-static void no_run_loses_data_or_mixes_guests(ATL_UNUSED void **state)
+static void no_run_loses_data_or_mixes_guests(void **)
 {
     for (uint64_t seed = first_seed; seed <= last_seed; seed++) {
         struct sim sim = {.seed = seed,

@@ -19,9 +19,8 @@ static void grant(const struct atl_request *request, Atoll__Bus__V1__OneshotCall
 }
 
 static enum atl_code start_ceph_task(struct atl_request *request, const struct atl_task_start *start,
-                                     void *user, struct atl_error *err)
+                                     void *user, struct atl_error *)
 {
-    (void)err;
     atl_assert(request != NULL); /* the upkeep has no task */
     storage_task_reply(user, request, start->type, start->id, start->spec);
     return ATL_OK;

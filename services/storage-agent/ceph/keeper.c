@@ -92,10 +92,8 @@ static void on_timer(void *user)
     atl_forwarder_call(keeper->agent->ceph, &atl_rpc_ceph_v1_CephUpkeep_Keep, &request.base, on_kept, keeper);
 }
 
-static void on_change(const char *path, const struct atl_file *file, void *user)
+static void on_change(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     schedule(user, 0);
 }
 
@@ -128,9 +126,8 @@ static void on_noout_due(struct atl_request *request, bool cancelled, void *user
 }
 
 enum atl_code storage_ceph_rpc_expect_restart(struct storage_agent *agent, struct atl_request *request,
-                                              const Atoll__Task__V1__Nothing *in, struct atl_error *err)
+                                              const Atoll__Task__V1__Nothing *, struct atl_error *err)
 {
-    (void)in;
     struct storage_ceph_keeper *keeper = agent->ceph_keeper;
     if (atl_tree_cache_get(keeper->agent->tree_cache, ATL_CEPH_CONF) != NULL &&
         atl_fs_replace(keeper->drained_path, "", 0, NULL, err) != ATL_OK)

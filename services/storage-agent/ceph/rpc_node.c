@@ -10,9 +10,8 @@
 #include "worker/worker.h"
 
 /* The keeper writes the record again within a minute. */
-static void on_published(const struct atl_txn_result *result, void *user)
+static void on_published(const struct atl_txn_result *result, void *)
 {
-    (void)user;
     if (result->code != ATL_OK && result->code != ATL_E_CONFLICT)
         atl_log(ATL_WARNING, "ceph-record", "cannot record the node's Ceph daemons: %s", result->error.text);
 }

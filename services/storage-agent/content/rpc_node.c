@@ -578,9 +578,8 @@ static void poll_delayed_task(void *user)
         delay_end(delayed, ended);
 }
 
-static void on_delay_cancelled(struct atl_request *request, void *user)
+static void on_delay_cancelled(struct atl_request *, void *user)
 {
-    (void)request;
     delay_end(user, false);
 }
 

@@ -253,9 +253,8 @@ static void on_data_received(struct atl_pool_job *pool_job)
     stream->deadline = now + CLAIM_TIMEOUT;
 }
 
-static void on_stream_readable(void *user, unsigned int events)
+static void on_stream_readable(void *user, unsigned int)
 {
-    (void)events;
     struct stream *stream = user;
     if (stream->busy)
         return;
@@ -296,9 +295,8 @@ static struct stream *find_token(const struct storage_uploads *uploads, const ui
     return found;
 }
 
-static void on_handshake_readable(void *user, unsigned int events)
+static void on_handshake_readable(void *user, unsigned int)
 {
-    (void)events;
     struct handshake *handshake = user;
     struct storage_uploads *uploads = handshake->uploads;
     ssize_t got = recv(handshake->fd, handshake->token + handshake->length, TOKEN_SIZE - handshake->length,
@@ -325,9 +323,8 @@ static void on_handshake_readable(void *user, unsigned int events)
     stream->watch = atl_loop_fd(uploads->agent->loop, stream->fd, ATL_READ, on_stream_readable, stream);
 }
 
-static void accept_connection(void *user, unsigned int events)
+static void accept_connection(void *user, unsigned int)
 {
-    (void)events;
     struct storage_uploads *uploads = user;
     int fd = accept4(uploads->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)

@@ -162,11 +162,9 @@ static enum atl_code device_prepare(const struct storage_definition *storage,
     return ATL_OK;
 }
 
-static enum atl_code device_release(const struct storage_definition *storage,
-                                    const struct storage_volume *volume, struct atl_error *err)
+static enum atl_code device_release(const struct storage_definition *, const struct storage_volume *volume,
+                                    struct atl_error *)
 {
-    (void)storage;
-    (void)err;
     storage_holders_release(volume);
     return ATL_OK;
 }
@@ -369,11 +367,10 @@ enum atl_code device_drop_snapshot(const struct storage_definition *storage, con
 /* --- the rest --- */
 
 /* The volume was created before the copy, so a thick one has its space. */
-static enum atl_code device_check_copy(const struct storage_definition *storage, int source, uint64_t bytes,
+static enum atl_code device_check_copy(const struct storage_definition *storage, int, uint64_t bytes,
                                        struct atl_error *err)
 {
     struct storage_usage usage = {0};
-    (void)source;
     ATL_TRY(device_read_usage(storage, &usage, err));
     if (usage.is_zeroed)
         storage_bin_make_room(storage, bytes, &usage);
@@ -384,12 +381,9 @@ static enum atl_code device_check_copy(const struct storage_definition *storage,
                     storage->id, bytes >> 20, usage.avail_bytes >> 20);
 }
 
-static enum atl_code device_mark(const struct storage_definition *storage,
-                                 const struct storage_volume *volume, const char *notes,
-                                 const bool *protected, struct atl_error *err)
+static enum atl_code device_mark(const struct storage_definition *, const struct storage_volume *,
+                                 const char *notes, const bool *protected, struct atl_error *err)
 {
-    (void)storage;
-    (void)volume;
     if (notes == NULL && protected == NULL)
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "volume", "only backups have notes and protection");

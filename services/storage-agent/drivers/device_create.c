@@ -238,11 +238,10 @@ enum atl_code device_fit(const struct storage_definition *storage, struct storag
     return open_draft(storage, slot, size_bytes, err);
 }
 
-enum atl_code device_fill(const struct storage_definition *storage, const struct storage_slot *slot,
+enum atl_code device_fill(const struct storage_definition *, const struct storage_slot *slot,
                           uint64_t size_bytes, const struct storage_fs_options *fs,
                           const struct storage_folder_copy *control, struct atl_error *err)
 {
-    (void)storage;
     if (fs != NULL && fs->filesystem != NULL)
         return storage_make_file_system(slot->fd, fs, slot->is_zeroed, control, err);
     return slot->is_zeroed || slot->may_be_dirty ? ATL_OK
@@ -347,9 +346,8 @@ void device_sweep(const struct storage_definition *storage)
 /* --- whole volumes --- */
 
 static enum atl_code make_empty(const struct storage_definition *storage, const struct storage_plan *plan,
-                                void *user, struct atl_error *err)
+                                void *, struct atl_error *err)
 {
-    (void)user;
     return create_as(storage, plan, plan->volume.file, err);
 }
 

@@ -175,16 +175,14 @@ static enum atl_code keep_aside(const struct storage_definition *storage, const 
 
 /* --- source --- */
 
-static enum atl_code streams_stage(const struct storage_replica *replica, uint64_t needed_bytes,
-                                   struct atl_arena *arena, Atoll__Storage__V1__StagedReplica *reply,
-                                   struct atl_error *err)
+static enum atl_code streams_stage(const struct storage_replica *replica, uint64_t, struct atl_arena *arena,
+                                   Atoll__Storage__V1__StagedReplica *reply, struct atl_error *err)
 {
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     struct storage_worker_call call = {.verb = ATL_VERB_SNAPSHOT,
                                        .volume = replica->volume->file,
                                        .snapshot =
                                            storage_snapshot_of_generation(replica->generation, arena)};
-    (void)needed_bytes;
     enum atl_code code = storage_worker_call(replica->storage, &call, err);
     if (code == ATL_OK && replica->base != NULL)
         code = device_describe(replica->storage, replica->volume->file, arena, &found, err);
@@ -194,10 +192,8 @@ static enum atl_code streams_stage(const struct storage_replica *replica, uint64
 }
 
 /* The next run needs the snapshot. */
-static enum atl_code streams_unstage(const struct storage_replica *replica, struct atl_error *err)
+static enum atl_code streams_unstage(const struct storage_replica *, struct atl_error *)
 {
-    (void)replica;
-    (void)err;
     return ATL_OK;
 }
 
@@ -322,23 +318,21 @@ static enum atl_code settle_locked(const struct storage_replica *replica, struct
     return write_mark(marked, replica->generation, err);
 }
 
-static enum atl_code streams_settle(const struct storage_replica *replica, const atomic_bool *cancel,
+static enum atl_code streams_settle(const struct storage_replica *replica, const atomic_bool *,
                                     struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
-    (void)cancel;
     ATL_TRY(lock_mark(replica, true, &marked, err));
     return settle_locked(replica, &marked, err);
 }
 
-static enum atl_code streams_promote(const struct storage_replica *replica, const char *bitmap,
+static enum atl_code streams_promote(const struct storage_replica *replica, const char *,
                                      struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     const Atoll__Storage__V1__WorkerVolume *next = NULL;
     struct storage_worker_call protect = {.verb = ATL_VERB_PROTECT, .volume = replica->volume->file};
-    (void)bitmap;
     ATL_TRY(lock_mark(replica, true, &marked, err));
     if (marked.mark[0] == '\0')
         ATL_TRY(look_up(&marked, replica->volume->file, &found, err));
@@ -609,12 +603,11 @@ static enum atl_code staged_open_settled(const struct storage_replica *replica, 
                : fail_outdated(replica->volume, err);
 }
 
-static enum atl_code staged_promote(const struct storage_replica *replica, const char *bitmap,
+static enum atl_code staged_promote(const struct storage_replica *replica, const char *,
                                     struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     struct storage_worker_call protect = {.verb = ATL_VERB_PROTECT, .volume = replica->volume->file};
-    (void)bitmap;
     ATL_TRY(settle_staged(replica, &marked, true, NULL, err));
     if (marked.mark[0] == '\0')
         return ATL_OK;

@@ -68,10 +68,9 @@ enum atl_code dir_plan_backup(const struct storage_definition *storage,
 }
 
 enum atl_code dir_place_backup(const struct storage_definition *storage, const struct storage_volume *volume,
-                               const struct storage_info *info, struct atl_arena *arena,
+                               const struct storage_info *, struct atl_arena *arena,
                                Atoll__Backup__V1__BackupPlace *place, struct atl_error *err)
 {
-    (void)info;
     const char *path = storage_volume_path(storage, volume, arena);
     if (path == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' has no folder for backups", storage->id);

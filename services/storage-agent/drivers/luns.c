@@ -44,38 +44,30 @@ static enum atl_code refuse(const struct storage_definition *storage, const char
                     verb);
 }
 
-static enum atl_code luns_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
-                                const struct storage_fs_options *fs, struct storage_volume *ret_volume,
+static enum atl_code luns_alloc(const struct storage_definition *storage, const struct storage_plan *,
+                                const struct storage_fs_options *, struct storage_volume *,
                                 struct atl_error *err)
 {
-    (void)plan;
-    (void)fs;
-    (void)ret_volume;
     return refuse(storage, "create", err);
 }
 
-static enum atl_code luns_reserve(const struct storage_definition *storage, const struct storage_plan *plan,
-                                  struct storage_slot *ret_slot, struct atl_error *err)
+static enum atl_code luns_reserve(const struct storage_definition *storage, const struct storage_plan *,
+                                  struct storage_slot *, struct atl_error *err)
 {
-    (void)plan;
-    (void)ret_slot;
     return refuse(storage, "create", err);
 }
 
-static enum atl_code luns_remove(const struct storage_definition *storage,
-                                 const struct storage_volume *volume, bool *ret_existed,
-                                 struct atl_error *err)
+static enum atl_code luns_remove(const struct storage_definition *storage, const struct storage_volume *,
+                                 bool *ret_existed, struct atl_error *err)
 {
-    (void)volume;
     *ret_existed = true;
     return refuse(storage, "remove", err);
 }
 
 static enum atl_code luns_rename(const struct storage_definition *storage,
-                                 const struct storage_volume *volume, const struct storage_volume *to,
+                                 const struct storage_volume *volume, const struct storage_volume *,
                                  struct atl_error *err)
 {
-    (void)to;
     return atl_fail(err, ATL_E_INVALID, NULL, "'%s:%s' is a LUN, which has no owner", storage->id,
                     volume->name);
 }

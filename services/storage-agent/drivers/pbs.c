@@ -397,12 +397,10 @@ static enum atl_code choose_key(const struct storage_definition *storage, const 
                     is_named ? info->encrypted : "unknown", storage->id);
 }
 
-static enum atl_code pbs_place_backup(const struct storage_definition *storage,
-                                      const struct storage_volume *volume, const struct storage_info *info,
-                                      struct atl_arena *arena, Atoll__Backup__V1__BackupPlace *place,
-                                      struct atl_error *err)
+static enum atl_code pbs_place_backup(const struct storage_definition *storage, const struct storage_volume *,
+                                      const struct storage_info *info, struct atl_arena *arena,
+                                      Atoll__Backup__V1__BackupPlace *place, struct atl_error *err)
 {
-    (void)volume;
     struct atl_pbs_repository own = repository_of(storage);
     Atoll__Backup__V1__Repository *repository = pb_backup_repository_new(arena);
     const char *key = NULL;

@@ -30,9 +30,8 @@ static enum atl_code read_for_caller(struct storage_agent *agent, struct atl_req
 }
 
 static enum atl_code handle_list(struct storage_agent *agent, struct atl_request *request,
-                                 const Atoll__Image__V1__ListSourcesRequest *in, struct atl_error *err)
+                                 const Atoll__Image__V1__ListSourcesRequest *, struct atl_error *err)
 {
-    (void)in;
     Atoll__Image__V1__ListSourcesReply reply = pb_image_list_sources_reply();
     struct storage_sources sources = {0};
     ATL_TRY(read_for_caller(agent, request, &sources, err));
@@ -57,7 +56,7 @@ static enum atl_code handle_get(struct storage_agent *agent, struct atl_request 
 }
 
 static enum atl_code build_transaction(struct atl_request *request, const ProtobufCMessage *input,
-                                       struct atl_txn *txn, void *user, struct atl_errors *errors,
+                                       struct atl_txn *txn, void *user, struct atl_errors *,
                                        struct atl_error *err)
 {
     struct storage_agent *agent = user;
@@ -65,7 +64,6 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     struct atl_change change = {.verb = rpc->verb, .table = rpc->input, .input = input};
     struct storage_source_files files = {0};
     struct storage_sources sources = {0};
-    (void)errors;
     ATL_TRY(read_sources(agent, request, &sources, err));
     ATL_TRY(storage_sources_change(&sources, &change, &files, err));
 

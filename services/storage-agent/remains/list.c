@@ -175,10 +175,9 @@ static void add_remnants(struct listing *listing, const struct part *part)
     }
 }
 
-static void answer(struct atl_request *request, bool cancelled, void *user)
+static void answer(struct atl_request *request, bool, void *user)
 {
     struct listing *listing = user;
-    (void)cancelled;
     for (const struct part *part = LIST_FIRST(&listing->lister->parts); part != NULL;
          part = LIST_NEXT(part, link))
         if (part->listing == listing)

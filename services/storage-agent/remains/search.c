@@ -135,11 +135,10 @@ struct guest_search {
     bool is_found;
 };
 
-static void match_guest(const char *path, const struct atl_file *file, void *user)
+static void match_guest(const char *path, const struct atl_file *, void *user)
 {
     struct guest_search *search = user;
     bool is_container = false;
-    (void)file;
     search->is_found = search->is_found || storage_guest_of_path(path, &is_container) == search->vmid;
 }
 

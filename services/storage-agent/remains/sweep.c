@@ -53,10 +53,9 @@ static const char *version_of(const struct atl_file *file, struct atl_arena *are
     return atl_arena_format(arena, "%s@%" PRIu64, file->path, file->revision.number);
 }
 
-static void add_record(const char *path, const struct atl_file *file, void *user)
+static void add_record(const char *, const struct atl_file *file, void *user)
 {
     struct storage_sweeper *sweeper = user;
-    (void)path;
     atl_list_append(&sweeper->before, version_of(file, &sweeper->arena), &sweeper->arena);
 }
 
@@ -105,10 +104,9 @@ static void visit_record(const char *path, const struct atl_file *file, void *us
         update_id(pass, vmid, file);
 }
 
-static void on_written(const struct atl_txn_result *result, void *user)
+static void on_written(const struct atl_txn_result *result, void *)
 {
     (void)result; /* the next pass tries again */
-    (void)user;
 }
 
 static void on_searched(struct storage_search *search)
@@ -144,11 +142,10 @@ static bool is_first_node(const struct storage_agent *agent)
     return true;
 }
 
-static int64_t begin_pass(int64_t now, void *user)
+static int64_t begin_pass(int64_t, void *user)
 {
     struct storage_sweeper *sweeper = user;
     struct storage_agent *agent = sweeper->agent;
-    (void)now;
     if (sweeper->is_searching || !atl_tree_cache_ready(agent->tree_cache) ||
         (!sweeper->is_woken && !is_first_node(agent)))
         return 0;
@@ -178,11 +175,9 @@ void storage_sweeper_wake(struct storage_sweeper *sweeper)
     atl_scheduler_wake(sweeper->passes, wake_delay);
 }
 
-static void on_settings_change(const char *path, const struct atl_file *file, void *user)
+static void on_settings_change(const char *, const struct atl_file *, void *user)
 {
     struct storage_sweeper *sweeper = user;
-    (void)path;
-    (void)file;
     if (is_first_node(sweeper->agent))
         storage_sweeper_wake(sweeper);
 }

@@ -28,7 +28,7 @@ static struct atl_backup_owner find_owner(const char *identity, int64_t time, st
         &inventory, &(struct storage_backup){.kind = "lxc", .vmid = 100, .identity = identity, .time = time});
 }
 
-static void the_right_on_a_backup_follows_its_identity(ATL_UNUSED void **state)
+static void the_right_on_a_backup_follows_its_identity(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_acl *acl = atl_acl_parse(users, strlen(users), &arena, NULL);
@@ -51,7 +51,7 @@ static void the_right_on_a_backup_follows_its_identity(ATL_UNUSED void **state)
     }
 }
 
-static void the_owners_of_a_record_are_those_of_its_last_guest(ATL_UNUSED void **state)
+static void the_owners_of_a_record_are_those_of_its_last_guest(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char record[] = "time: 70\nowners: ben@pve\nguest: type=lxc&identity=" OF_ANN "&time=50\n"
@@ -64,7 +64,7 @@ static void the_owners_of_a_record_are_those_of_its_last_guest(ATL_UNUSED void *
     assert_null(storage_inventory_find_owner(&inventory, &backup).users);
 }
 
-static void a_backup_matches_only_a_guest_with_its_pool_and_its_rules(ATL_UNUSED void **state)
+static void a_backup_matches_only_a_guest_with_its_pool_and_its_rules(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_acl *acl = atl_acl_parse(users, strlen(users), &arena, NULL);
@@ -77,7 +77,7 @@ static void a_backup_matches_only_a_guest_with_its_pool_and_its_rules(ATL_UNUSED
     assert_false(atl_backup_owner_matches(&present, acl, 103));
 }
 
-static void only_a_guest_that_is_gone_everywhere_loses_its_backups(ATL_UNUSED void **state)
+static void only_a_guest_that_is_gone_everywhere_loses_its_backups(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_present_guests guests = {0};
@@ -104,7 +104,7 @@ static void only_a_guest_that_is_gone_everywhere_loses_its_backups(ATL_UNUSED vo
         assert_int_equal(backups[i].mark, i == 0 ? STORAGE_KEEP : STORAGE_PROTECTED);
 }
 
-static void a_backup_without_an_identity_belongs_to_the_guest_of_its_time(ATL_UNUSED void **state)
+static void a_backup_without_an_identity_belongs_to_the_guest_of_its_time(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_present_guests guests = {0};

@@ -14,18 +14,16 @@ static struct storage_volume volume_of(const char *name)
     return volume;
 }
 
-static void only_lvm_and_plugins_have_chains(void **state)
+static void only_lvm_and_plugins_have_chains(void **)
 {
-    (void)state;
     assert_true(storage_type_has_chains("lvm"));
     assert_true(storage_type_has_chains("plugin"));
     assert_false(storage_type_has_chains("lvmthin"));
     assert_false(storage_type_has_chains("rbd"));
 }
 
-static void a_layer_is_read_as_it_was_named(void **state)
+static void a_layer_is_read_as_it_was_named(void **)
 {
-    (void)state;
     const struct storage_volume volume = volume_of("vm-100-disk-0.qcow2");
     struct storage_layer named;
     struct storage_layer found;
@@ -39,9 +37,8 @@ static void a_layer_is_read_as_it_was_named(void **state)
     assert_string_equal(found.device.file, named.device.file);
 }
 
-static void a_layer_in_a_folder_is_no_volume(void **state)
+static void a_layer_in_a_folder_is_no_volume(void **)
 {
-    (void)state;
     struct storage_volume volume;
     struct storage_volume other;
     struct storage_layer named;
@@ -59,9 +56,8 @@ static void a_layer_in_a_folder_is_no_volume(void **state)
     assert_false(storage_volume_of_file(STORAGE_IMAGES, 100, named.device.file, &other));
 }
 
-static void the_volume_is_its_own_lowest_layer(void **state)
+static void the_volume_is_its_own_lowest_layer(void **)
 {
-    (void)state;
     const struct storage_volume volume = volume_of("vm-100-disk-0.qcow2");
     struct storage_layer found = {.number = 7, .snapshot = "old"};
     assert_true(storage_layer_read(&volume, "vm-100-disk-0.qcow2", &found));
@@ -70,9 +66,8 @@ static void the_volume_is_its_own_lowest_layer(void **state)
 }
 
 /* The removal of a volume removes all devices that are read as its layers. */
-static void other_devices_are_not_layers(void **state)
+static void other_devices_are_not_layers(void **)
 {
-    (void)state;
     static const char *const devices[] = {"",
                                           "layer-",
                                           "layer-1",
@@ -101,9 +96,8 @@ static void other_devices_are_not_layers(void **state)
             fail_msg("'%s' was read as a layer", devices[i]);
 }
 
-static void a_long_name_is_refused_and_never_cut(void **state)
+static void a_long_name_is_refused_and_never_cut(void **)
 {
-    (void)state;
     struct storage_volume volume = volume_of("vm-100-disk-0");
     struct storage_layer layer;
     char snapshot[STORAGE_SNAPSHOT_NAME_MAX + 1] = "";
@@ -135,9 +129,8 @@ static uint64_t full_image_bytes(uint64_t image_bytes)
     return (counted + counts + count_units(counts * 8, CLUSTER)) * CLUSTER;
 }
 
-static void a_device_holds_a_full_image(void **state)
+static void a_device_holds_a_full_image(void **)
 {
-    (void)state;
     for (uint64_t image_bytes = 512; image_bytes <= STORAGE_SIZE_MAX; image_bytes += image_bytes / 3) {
         const uint64_t device_bytes = storage_layer_device_bytes(image_bytes);
         assert_int_equal(device_bytes % 512, 0);
@@ -146,9 +139,8 @@ static void a_device_holds_a_full_image(void **state)
     }
 }
 
-static void the_size_of_an_image_follows_from_its_rounded_device(void **state)
+static void the_size_of_an_image_follows_from_its_rounded_device(void **)
 {
-    (void)state;
     for (uint64_t extents = 1; extents < (1 << 24); extents += 1 + extents / 5000) {
         const uint64_t device_bytes = storage_layer_device_bytes(extents * 4 * MIB);
         assert_int_equal(storage_layer_image_bytes(device_bytes), extents * 4 * MIB);

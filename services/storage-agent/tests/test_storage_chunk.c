@@ -3,9 +3,8 @@
 
 #include "core/volume_chunk.h"
 
-static void a_header_survives_a_round_trip(void **state)
+static void a_header_survives_a_round_trip(void **)
 {
-    (void)state;
     uint8_t head[STORAGE_VOLUME_CHUNK_HEAD];
     struct storage_volume_chunk again;
     struct atl_error err = {0};
@@ -25,9 +24,8 @@ static void a_header_survives_a_round_trip(void **state)
     assert_int_equal(again.offset, 1 << 30);
 }
 
-static void chunks_must_be_in_order_and_within_the_limit(void **state)
+static void chunks_must_be_in_order_and_within_the_limit(void **)
 {
-    (void)state;
     static const struct {
         const char *head;
         uint64_t from;
@@ -55,9 +53,8 @@ static void chunks_must_be_in_order_and_within_the_limit(void **state)
     }
 }
 
-static void a_sender_obeys_its_bandwidth_limit(void **state)
+static void a_sender_obeys_its_bandwidth_limit(void **)
 {
-    (void)state;
     assert_int_equal(storage_volume_chunk_delay(1 << 30, 0, 0), 0);
     assert_int_equal(storage_volume_chunk_delay(1 << 20, 1 << 20, 0), ATL_SECOND);
     assert_int_equal(storage_volume_chunk_delay(1 << 20, 1 << 20, ATL_SECOND / 4), 3 * ATL_SECOND / 4);

@@ -174,10 +174,8 @@ static void volumes_created_at_the_same_time_get_different_names(void **state)
     }
 }
 
-static bool count(const struct storage_volume *volume, const struct storage_info *info, void *user)
+static bool count(const struct storage_volume *, const struct storage_info *, void *user)
 {
-    (void)volume;
-    (void)info;
     (*(int *)user)++;
     return true;
 }

@@ -13,7 +13,7 @@
 #define HEX       "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define OTHER_HEX "ffff456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-static void only_public_addresses_are_allowed_by_default(void **state)
+static void only_public_addresses_are_allowed_by_default(void **)
 {
     static const char *const internal[] = {"127.0.0.1",
                                            "127.255.0.9",
@@ -36,7 +36,6 @@ static void only_public_addresses_are_allowed_by_default(void **state)
                                            "not an address"};
     static const char *const public[] = {"192.0.2.1", "172.32.0.1", "100.128.0.1", "2001:db8::1",
                                          "64:ff9b::c000:201"};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(internal); i++)
         assert_int_equal(storage_address_check(internal[i], false, NULL, NULL), ATL_E_DENIED);
     for (size_t i = 0; i < ATL_COUNT(public); i++) {
@@ -45,7 +44,7 @@ static void only_public_addresses_are_allowed_by_default(void **state)
     }
 }
 
-static void the_option_allows_no_more_than_it_names(void **state)
+static void the_option_allows_no_more_than_it_names(void **)
 {
     static const struct {
         const char *address;
@@ -56,13 +55,12 @@ static void the_option_allows_no_more_than_it_names(void **state)
                  {"fd00::5", "private", true},         {"127.0.0.1", "private", false},
                  {"169.254.0.1", "private", false},    {"fd00::5", "0.0.0.0/0", false},
                  {"10.0.0.1", "10.0.0.0/33,,", false}, {"::ffff:10.0.0.1", "10.0.0.0/8", true}};
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
         assert_int_equal(storage_address_check(cases[i].address, false, cases[i].allow, NULL) == ATL_OK,
                          cases[i].is_allowed);
 }
 
-static void every_form_of_checksum_file_is_read(void **state)
+static void every_form_of_checksum_file_is_read(void **)
 {
     static const char *const found[] = {OTHER_HEX "  a.img.sig\n" HEX "  a.img\n", HEX " *a.img\r\n",
                                         "\xef\xbb\xbf" HEX "\t./x/a.img",
@@ -73,7 +71,6 @@ static void every_form_of_checksum_file_is_read(void **state)
                                           HEX "  x/a.img\n" OTHER_HEX "  y/a.img\n"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *sum = NULL;
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(found); i++) {
         assert_int_equal(
             storage_checksum_find(found[i], strlen(found[i]), "a.img", false, &arena, &sum, NULL), ATL_OK);
@@ -94,7 +91,7 @@ static void every_form_of_checksum_file_is_read(void **state)
     "\",\"versions\":{\"1\":{\"items\":{\"r\":{\"ftype\":\"root.tar.xz\","                                   \
     "\"path\":\"a\",\"size\":1,\"sha256\":\"" HEX "\"}}}}}"
 
-static void templates_have_variants_and_testing_is_not_standard(void **state)
+static void templates_have_variants_and_testing_is_not_standard(void **)
 {
     static const char text[] =
         "{\"products\":{" PRODUCT("debian:forky:amd64:default", "debian/14") "," PRODUCT(
@@ -103,7 +100,6 @@ static void templates_have_variants_and_testing_is_not_standard(void **state)
                                      "") "," PRODUCT("gentoo:current:amd64:cloud", "") "}}";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Image__V1__Index *index = NULL;
-    (void)state;
     assert_int_equal(storage_streams_read(text, strlen(text), &arena, &index, NULL), ATL_OK);
     assert_int_equal(index->n_entry, 3);
     assert_string_equal(index->entry[0]->package, "debian-13-standard");
@@ -111,10 +107,9 @@ static void templates_have_variants_and_testing_is_not_standard(void **state)
     assert_string_equal(index->entry[2]->package, "gentoo-openrc-default");
 }
 
-static void names_and_logs_take_only_the_harmless_part(void **state)
+static void names_and_logs_take_only_the_harmless_part(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    (void)state;
     assert_string_equal(storage_url_public("https://ann:p@ss@host:1/a@b?key=1#c", &arena),
                         "https://host:1/a@b");
     assert_string_equal(
@@ -123,7 +118,7 @@ static void names_and_logs_take_only_the_harmless_part(void **state)
     assert_null(storage_download_name(NULL, "https://host?a/b", &arena));
 }
 
-static void references_get_their_registry(void **state)
+static void references_get_their_registry(void **)
 {
     static const char *const cases[][3] = {
         {"nginx", "registry-1.docker.io library/nginx", "nginx_latest.tar"},
@@ -134,7 +129,6 @@ static void references_get_their_registry(void **state)
         "", "a/../b", "A", "a:", "a:b/c:d:e", "a@sha256:0", "a?b.c/d", "https://a.b/c"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_reference reference;
-    (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         assert_int_equal(storage_reference_parse(cases[i][0], NULL, &arena, &reference, NULL), ATL_OK);
         assert_string_equal(atl_arena_format(&arena, "%s %s", reference.host, reference.name), cases[i][1]);
@@ -144,7 +138,7 @@ static void references_get_their_registry(void **state)
         assert_int_equal(storage_reference_parse(refused[i], NULL, &arena, &reference, NULL), ATL_E_INVALID);
 }
 
-static void each_built_in_image_has_tls_and_a_checksum(void **state)
+static void each_built_in_image_has_tls_and_a_checksum(void **)
 {
     static const char *const names[] = {"debian", "ubuntu",   "fedora", "rocky",
                                         "alma",   "opensuse", "alpine", "arch"};
@@ -153,7 +147,6 @@ static void each_built_in_image_has_tls_and_a_checksum(void **state)
     struct atl_errors errors = {0};
     struct atl_section *sections = NULL;
     size_t count = 0;
-    (void)state;
     assert_int_equal(atl_sections_decode(&atl_msg_image_v1_Source, "type", "id", storage_catalogue_text,
                                          strlen(storage_catalogue_text), &arena, &sections, &count, &errors),
                      ATL_OK);
@@ -171,9 +164,8 @@ static void each_built_in_image_has_tls_and_a_checksum(void **state)
     assert_string_equal(storage_catalogue_find(&catalogue, "vm", "Debian").name, "debian-13");
 }
 
-static void the_password_of_a_source_is_kept_apart_and_stays_with_its_address(void **state)
+static void the_password_of_a_source_is_kept_apart_and_stays_with_its_address(void **)
 {
-    (void)state;
     static const char old[] =
         "iso: old\n\turl https://ann:first@a/x.iso\n\tchecksums https://ann:second@a/SUMS\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

@@ -16,9 +16,8 @@ static const char *plan(const char *since, const char *last, struct atl_arena *a
     return storage_history_write(&history, arena);
 }
 
-static void a_run_sends_the_snapshots_between_two_generations(void **state)
+static void a_run_sends_the_snapshots_between_two_generations(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_string_equal(plan(OLD, NEW, &arena), "=one\n=" OLD "\n+two\n+" NEW "\n");
     assert_string_equal(plan(NULL, "__move__", &arena),
@@ -33,9 +32,8 @@ static enum atl_code read_text(const char *text, const char *since, struct atl_a
     return storage_history_read(atl_arena_strdup(arena, text), since, NEW, arena, ret_history, NULL);
 }
 
-static void the_target_keeps_only_what_the_source_has_kept(void **state)
+static void the_target_keeps_only_what_the_source_has_kept(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_history history;
     assert_int_equal(read_text("=one\n=" OLD "\n+two\n+" NEW "\n", OLD, &arena, &history), ATL_OK);

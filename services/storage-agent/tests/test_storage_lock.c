@@ -4,9 +4,8 @@
 #include "atoll/storage/v1/lock.msg.h"
 #include "core/lock.h"
 
-static void storages_on_one_group_have_one_lock(void **state)
+static void storages_on_one_group_have_one_lock(void **)
 {
-    (void)state;
     static const char file[] =
         "lvm: one\n\tvgname san\n\nlvm: two\n\tvgname san\n\nlvm: three\n\tvgname other\n\n"
         "plugin: san\n\tprogram group\n";
@@ -21,9 +20,8 @@ static void storages_on_one_group_have_one_lock(void **state)
     assert_string_equal(storage_lock_path(&config.storages[0], &arena), ".state/storage/lock/group-san");
 }
 
-static void changes_and_unknown_verbs_need_the_lock(void **state)
+static void changes_and_unknown_verbs_need_the_lock(void **)
 {
-    (void)state;
     static const enum atl_worker_verb changes[] = {
         ATL_VERB_CREATE,   ATL_VERB_REMOVE,   ATL_VERB_RESIZE,         ATL_VERB_RENAME,
         ATL_VERB_SNAPSHOT, ATL_VERB_ROLLBACK, ATL_VERB_PROTECT,        ATL_VERB_UNPROTECT,
@@ -66,16 +64,14 @@ static bool is_watched_with(unsigned int flaws)
     return storage_node_is_watched(&fencing, (flaws & OTHER_BOOT) != 0 ? "next" : "this");
 }
 
-static void a_node_is_watched_only_if_every_premise_holds(void **state)
+static void a_node_is_watched_only_if_every_premise_holds(void **)
 {
-    (void)state;
     for (unsigned int flaws = 0; flaws <= ALL_FLAWS; flaws++)
         assert_int_equal(is_watched_with(flaws), flaws == 0);
 }
 
-static void only_the_lock_of_a_watched_and_fenced_node_is_taken_over(void **state)
+static void only_the_lock_of_a_watched_and_fenced_node_is_taken_over(void **)
 {
-    (void)state;
     Atoll__Storage__V1__StorageLock held = pb_storage_storage_lock();
     Atoll__Ha__V1__NodeRecord alive = pb_ha_node_record();
     Atoll__Ha__V1__NodeRecord fenced = pb_ha_node_record();

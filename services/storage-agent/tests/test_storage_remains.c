@@ -5,9 +5,8 @@
 
 enum { NOW = 1790000000, DAY = 24 * 3600 };
 
-static void a_record_stays_while_anything_has_the_id(void **state)
+static void a_record_stays_while_anything_has_the_id(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     const struct atl_retired present =
         atl_retired_read("time: 100\nowners: anna@pve\nstorages: vault\n", &arena);
@@ -38,9 +37,8 @@ static void a_record_stays_while_anything_has_the_id(void **state)
     atl_arena_done(&arena);
 }
 
-static void a_new_volume_does_not_retire_its_id(void **state)
+static void a_new_volume_does_not_retire_its_id(void **)
 {
-    (void)state;
     struct atl_arena arena = {0};
     struct storage_remains remains = {.is_complete = true, .newest_volume = NOW - 60};
     assert_null(storage_remains_record(&remains, NULL, NOW, &arena));

@@ -4,9 +4,8 @@
 #include "core/image.h"
 #include "core/plan.h"
 
-static void names_of_every_kind_are_parsed_and_written_back_the_same(void **state)
+static void names_of_every_kind_are_parsed_and_written_back_the_same(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         enum storage_content content;
@@ -40,9 +39,8 @@ static void names_of_every_kind_are_parsed_and_written_back_the_same(void **stat
     atl_arena_done(&arena);
 }
 
-static void a_name_that_could_leave_its_folder_is_refused(void **state)
+static void a_name_that_could_leave_its_folder_is_refused(void **)
 {
-    (void)state;
     static const char *const cases[] = {
         "",
         ":",
@@ -98,9 +96,8 @@ static void a_name_that_could_leave_its_folder_is_refused(void **state)
     }
 }
 
-static void names_at_the_limits_of_their_length_are_taken_or_refused_whole(void **state)
+static void names_at_the_limits_of_their_length_are_taken_or_refused_whole(void **)
 {
-    (void)state;
     char text[1024] = "local:iso/";
     size_t at = strlen(text);
     memset(text + at, 'a', STORAGE_FILE_MAX);
@@ -115,9 +112,8 @@ static void names_at_the_limits_of_their_length_are_taken_or_refused_whole(void 
     assert_int_equal(storage_volume_parse(text, NULL, &volume, &err), ATL_E_INVALID);
 }
 
-static void words_for_contents_and_formats_are_read_back(void **state)
+static void words_for_contents_and_formats_are_read_back(void **)
 {
-    (void)state;
     for (enum storage_content content = 0; content < STORAGE_CONTENTS; content++) {
         enum storage_content back = STORAGE_CONTENTS;
         const char *text = storage_content_to_text(content);
@@ -132,9 +128,8 @@ static void words_for_contents_and_formats_are_read_back(void **state)
     }
 }
 
-static void an_upload_gets_a_clean_name_or_is_refused(void **state)
+static void an_upload_gets_a_clean_name_or_is_refused(void **)
 {
-    (void)state;
     struct storage_volume volume;
     struct atl_error err = {0};
     assert_atl_ok(storage_upload_name(STORAGE_ISO, "my disk (1).iso", &volume, &err), &err);
@@ -157,9 +152,8 @@ static void put32(uint8_t *at, uint32_t value)
         at[i] = (uint8_t)(value >> (24 - 8 * i));
 }
 
-static void a_qcow2_header_reveals_size_and_external_files(void **state)
+static void a_qcow2_header_reveals_size_and_external_files(void **)
 {
-    (void)state;
     uint8_t head[512] = {'Q', 'F', 'I', 0xfb};
     struct storage_image image;
     struct atl_error err = {0};
@@ -196,9 +190,8 @@ static const struct storage_definition *local_storage(void)
     return &storage;
 }
 
-static void an_allocation_is_planned_from_purpose_format_and_name(void **state)
+static void an_allocation_is_planned_from_purpose_format_and_name(void **)
 {
-    (void)state;
     static const struct {
         struct storage_alloc_options params;
         const char *volume; /* NULL: refused */
@@ -239,9 +232,8 @@ static void an_allocation_is_planned_from_purpose_format_and_name(void **state)
     }
 }
 
-static void the_next_disk_number_is_the_lowest_that_is_free(void **state)
+static void the_next_disk_number_is_the_lowest_that_is_free(void **)
 {
-    (void)state;
     struct storage_disks disks = {0};
     struct atl_error err = {0};
     uint32_t next = 0;
@@ -266,9 +258,8 @@ static void the_next_disk_number_is_the_lowest_that_is_free(void **state)
     assert_int_equal(storage_disks_next(&disks, 0, &next, &err), ATL_E_LIMIT);
 }
 
-static void sizes_without_a_unit_are_in_kibibytes(void **state)
+static void sizes_without_a_unit_are_in_kibibytes(void **)
 {
-    (void)state;
     static const struct {
         const char *text;
         uint64_t bytes; /* 0: refused */

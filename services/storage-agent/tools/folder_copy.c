@@ -395,8 +395,7 @@ static uint64_t measure_in_ext4(const struct atl_walk_item *item)
     return (bytes + EXT4_BLOCK - 1) / EXT4_BLOCK * EXT4_BLOCK;
 }
 
-static enum atl_code measure_item(const struct atl_walk_item *item, void *user,
-                                  ATL_UNUSED struct atl_error *err)
+static enum atl_code measure_item(const struct atl_walk_item *item, void *user, struct atl_error *)
 {
     struct measure_op *op = user;
     const struct stat *st = &item->info;

@@ -127,9 +127,8 @@ static void answer_wait(struct storage_copy *copy, struct atl_request *request)
     atl_request_reply(request, &reply.base);
 }
 
-static void on_wait_end(struct atl_request *request, bool cancelled, void *user)
+static void on_wait_end(struct atl_request *request, bool, void *user)
 {
-    (void)cancelled;
     struct storage_waiter *waiter = user;
     struct storage_waiter **link = &waiter->copy->waiters;
     while (*link != waiter)

@@ -217,10 +217,8 @@ static void look_at_bin(void *user)
         update_records(keeper, &config);
 }
 
-static void on_record_change(const char *path, const struct atl_file *file, void *user)
+static void on_record_change(const char *, const struct atl_file *, void *user)
 {
-    (void)path;
-    (void)file;
     ((struct storage_bin_keeper *)user)->is_current = false;
 }
 

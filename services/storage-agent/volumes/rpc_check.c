@@ -58,9 +58,8 @@ struct listing {
     size_t capacity;
 };
 
-static bool add_disk(const struct storage_volume *volume, const struct storage_info *info, void *user)
+static bool add_disk(const struct storage_volume *volume, const struct storage_info *, void *user)
 {
-    (void)info;
     struct listing *listing = user;
     struct atl_arena *arena = &listing->job->arena;
     pb_cluster_inspect_reply_add_disk(listing->reply, arena, &listing->capacity,
@@ -267,9 +266,8 @@ static size_t list_nodes(const struct storage_agent *agent, struct atl_arena *ar
 }
 
 static enum atl_code rpc_check(struct storage_agent *agent, struct atl_request *request,
-                               const Atoll__Cluster__V1__GuestCheckRequest *in, struct atl_error *err)
+                               const Atoll__Cluster__V1__GuestCheckRequest *, struct atl_error *err)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     struct check *check = atl_arena_new(arena, struct check);
     const char *nodes[NODES_MAX];

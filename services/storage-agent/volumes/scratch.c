@@ -86,10 +86,9 @@ struct sweep_op {
 
 static const char *const guest_folders[] = {"qemu-server", "lxc"};
 
-static void add_guest(const char *path, const struct atl_file *file, void *user)
+static void add_guest(const char *path, const struct atl_file *, void *user)
 {
     uint64_t *sum = user;
-    (void)file;
     *sum = *sum * UINT64_C(1000000007) + strtoull(strrchr(path, '/') + 1, NULL, 10);
 }
 

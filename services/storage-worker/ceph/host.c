@@ -86,11 +86,10 @@ static void list_networks(struct worker_ceph_job *node, Atoll__Ceph__V1__Host *h
     freeifaddrs(all);
 }
 
-enum atl_code worker_ceph_inspect(struct worker_ceph_job *node, struct atl_error *err)
+enum atl_code worker_ceph_inspect(struct worker_ceph_job *node, struct atl_error *)
 {
     Atoll__Ceph__V1__Host *host = node->report->host;
     char *version = NULL;
-    (void)err;
     pb_ceph_host_set_node(host, node->call->node);
     pb_ceph_host_set_is_complete(host, is_complete());
     if (worker_ceph_run(node, "ceph-common", (const char *const[]){"ceph-conf", "--version", NULL}, &version,
@@ -112,9 +111,8 @@ enum atl_code worker_ceph_survey(struct worker_ceph_job *node, struct atl_error 
 
 /* --- packages --- */
 
-enum atl_code worker_ceph_candidate(struct worker_ceph_job *node, struct atl_error *err)
+enum atl_code worker_ceph_candidate(struct worker_ceph_job *node, struct atl_error *)
 {
-    (void)err;
     worker_expect(WORKER_CEPH_STEP_TIMEOUT);
     node->report->text = atl_apt_find_candidate("ceph-mon", node->arena);
     return ATL_OK;

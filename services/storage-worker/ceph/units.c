@@ -86,10 +86,8 @@ static enum atl_code write_script(struct worker_ceph_job *node, const char *kind
                           &(const struct atl_fs_replace_options){.mode = 0700}, err);
 }
 
-static void on_runsv_ended(const struct atl_process_end *end, void *user)
+static void on_runsv_ended(const struct atl_process_end *, void *)
 {
-    (void)end;
-    (void)user;
 }
 
 static enum atl_code supervise(struct worker_ceph_job *node, const char *service, struct atl_error *err)

@@ -27,10 +27,9 @@ static enum atl_code control_unit(struct worker_disks *disks, enum atl_unit_acti
     return worker_disks_run_tool(disks, ATL_UNIT_CONTROL(disks->arena, action, unit), err);
 }
 
-enum atl_code worker_disks_folders(struct worker_disks *disks, struct atl_error *err)
+enum atl_code worker_disks_folders(struct worker_disks *disks, struct atl_error *)
 {
     glob_t found = {0};
-    (void)err;
     (void)glob(UNITS "/mnt-pve-*.mount", 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         ATL_BUF_AT_EXIT struct atl_buf text = {0};

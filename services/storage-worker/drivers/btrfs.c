@@ -299,10 +299,8 @@ static enum atl_code btrfs_activate(struct worker_call *call, struct atl_error *
 }
 
 /* A subvolume is always active. */
-static enum atl_code btrfs_deactivate(struct worker_call *call, struct atl_error *err)
+static enum atl_code btrfs_deactivate(struct worker_call *, struct atl_error *)
 {
-    (void)call;
-    (void)err;
     return ATL_OK;
 }
 

@@ -66,9 +66,8 @@ void worker_progress(double share)
     (void)pthread_mutex_unlock(&output_lock);
 }
 
-static void *keep_alive(void *user)
+static void *keep_alive(void *)
 {
-    (void)user;
     while (atl_wait_sleep(REPORT_PERIOD, NULL))
         if (atl_clock_monotonic() < atomic_load(&expected_until))
             worker_progress(0);

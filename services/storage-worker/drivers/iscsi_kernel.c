@@ -246,9 +246,8 @@ static void add_volume(struct worker_call *call, const char *name, const struct 
     pb_storage_worker_volume_set_path(worker_add_volume(call, name, size_bytes), device_path(call, lun));
 }
 
-static enum atl_code list_luns(struct worker_call *call, struct atl_error *err)
+static enum atl_code list_luns(struct worker_call *call, struct atl_error *)
 {
-    (void)err;
     rescan_sessions(call);
     update_maps(call);
     const struct luns luns = read_luns(call);
@@ -295,10 +294,8 @@ static enum atl_code activate_lun(struct worker_call *call, struct atl_error *er
 }
 
 /* The session stays, for the other LUNs. */
-static enum atl_code deactivate_lun(struct worker_call *call, struct atl_error *err)
+static enum atl_code deactivate_lun(struct worker_call *, struct atl_error *)
 {
-    (void)call;
-    (void)err;
     return ATL_OK;
 }
 

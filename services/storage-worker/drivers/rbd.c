@@ -113,9 +113,8 @@ static enum atl_code rbd_status(struct worker_call *call, struct atl_error *err)
 
 /* --- whole images --- */
 
-static int on_progress(uint64_t done, uint64_t total, void *user)
+static int on_progress(uint64_t done, uint64_t total, void *)
 {
-    (void)user;
     worker_expect(30 * ATL_SECOND);
     worker_progress(total > 0 ? (double)done / (double)total : 0);
     return 0;
@@ -320,9 +319,8 @@ static enum atl_code roll_back(struct worker_call *call, struct atl_error *err)
     return change_image(call, return_to_snapshot, "roll back", err);
 }
 
-static int add_base_snapshot(const struct worker_call *call, rbd_image_t image)
+static int add_base_snapshot(const struct worker_call *, rbd_image_t image)
 {
-    (void)call;
     int result = RBD(snap_create)(image, BASE_SNAPSHOT);
     if (result == 0 || result == -EEXIST)
         result = RBD(snap_protect)(image, BASE_SNAPSHOT);

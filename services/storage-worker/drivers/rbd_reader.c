@@ -18,16 +18,13 @@ static struct {
     bool has_thread;
 } reader;
 
-static bool read_image(void *context, size_t index, uint64_t offset, void *data, size_t size)
+static bool read_image(void *, size_t, uint64_t offset, void *data, size_t size)
 {
-    (void)context;
-    (void)index;
     return RBD(read)(reader.image, offset, size, data) == (ssize_t)size;
 }
 
-static void *serve_image(void *user)
+static void *serve_image(void *)
 {
-    (void)user;
     const struct atl_nbd_server server = {.exports = &reader.export, .export_count = 1, .read = read_image};
     atl_nbd_server_run(&server, reader.socket);
     return NULL;

@@ -21,9 +21,8 @@ static enum atl_code read_request(const char *fields)
     return worker_request_read(text, strlen(text), &arena, &request, NULL);
 }
 
-static void names_never_become_options_or_paths(void **state)
+static void names_never_become_options_or_paths(void **)
 {
-    (void)state;
     assert_int_equal(read_request("\"verb\":\"remove\",\"volume\":\"vm-100-disk-0\""), ATL_OK);
     assert_int_equal(read_request("\"verb\":\"remove\""), ATL_E_INVALID);
     assert_int_equal(read_request("\"verb\":\"remove\",\"volume\":\"--all\""), ATL_E_INVALID);
@@ -33,9 +32,8 @@ static void names_never_become_options_or_paths(void **state)
 }
 
 /* Nothing checks the names in a job's request, so the worker must not use them. */
-static void a_job_keeps_nothing_of_a_request_about_volumes(void **state)
+static void a_job_keeps_nothing_of_a_request_about_volumes(void **)
 {
-    (void)state;
     static const char text[] =
         "{\"version\":1,\"verb\":\"change-ceph\",\"type\":\"ceph-node\",\"storage\":\"../x\","
         "\"volume\":\"the-daemons\",\"settings\":{\"path\":\"/\"},\"ceph\":{\"action\":\"sync\"}}";
@@ -48,9 +46,8 @@ static void a_job_keeps_nothing_of_a_request_about_volumes(void **state)
     assert_null(request->settings->path);
 }
 
-static void a_keyring_gives_only_the_key_of_its_user(void **state)
+static void a_keyring_gives_only_the_key_of_its_user(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *ring = "\xef\xbb\xbf[client.admin]\r\n\tkey = " KEY "\r\n\tcaps mon = \"allow *\"\r\n";
     assert_string_equal(worker_keyring_find(ring, "admin", &arena), KEY);
@@ -59,9 +56,8 @@ static void a_keyring_gives_only_the_key_of_its_user(void **state)
     assert_null(worker_keyring_find("/etc/ceph/ceph.client.admin.keyring", "admin", &arena));
 }
 
-static void a_keyring_may_be_edited_or_pasted(void **state)
+static void a_keyring_may_be_edited_or_pasted(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const own[] = {"[client.admin] # ours\nkey=" KEY,
                                       "[ client.admin ]\nkey = " KEY "; new", "\tkey = " KEY "\n",
@@ -74,9 +70,8 @@ static void a_keyring_may_be_edited_or_pasted(void **state)
         assert_null(worker_keyring_find(foreign[i], "admin", &arena));
 }
 
-static void a_thin_pool_warns_before_it_is_full(void **state)
+static void a_thin_pool_warns_before_it_is_full(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char report[] = "  data|twi-aot---|1000||50.00|81.00|7|\n  WARNING: something\n"
                     "  vm-100-disk-0|Vwi-a-t---|1500|data|1.00||7|\n  snap_x|Vri---t--k|9000|data|||7|\n";
@@ -91,9 +86,8 @@ static void a_thin_pool_warns_before_it_is_full(void **state)
     assert_non_null(strstr(status->warnings[1], "grow to 150 %"));
 }
 
-static void a_thin_pool_that_takes_no_writes_is_not_well(void **state)
+static void a_thin_pool_that_takes_no_writes_is_not_well(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char report[] = "well|twi-aotz--|1000||0.00|1.00|7|\nfull|twi-aotzD-|1000||100.00|1.00|7|\n"
                     "failed|twi-aotzF-|1000||0.00|0.00|7|\nfrozen|twi-cotzM-|1000||6.00|100.00|7|\n"
@@ -104,9 +98,8 @@ static void a_thin_pool_that_takes_no_writes_is_not_well(void **state)
         assert_int_equal(worker_lvs_check_pool(&lvs.items[i], NULL), i < 2 ? ATL_OK : ATL_E_IO);
 }
 
-static void a_thin_pool_keeps_few_templates(void **state)
+static void a_thin_pool_keeps_few_templates(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *report =
         "data|twi-aotz--|1000||75.00|1.00|1|\nfull|twi-aotz--|1000||1.00|76.00|1|\n"
@@ -132,9 +125,8 @@ static const char *config_with(const char *conf, const char *skipped)
     return worker_lvm_config(&own, skipped, &arena);
 }
 
-static void only_a_setting_counts_as_a_filter(void **state)
+static void only_a_setting_counts_as_a_filter(void **)
 {
-    (void)state;
     assert_null(
         strstr(config_with("devices {\r\n\t# the disks\r\n\tfilter = [ \"a|sda|\" ]\r\n}", ""), "filter"));
     assert_null(strstr(config_with("devices{filter=[] global_filter=[]}", "sdb"), "filter"));
@@ -146,9 +138,8 @@ static void only_a_setting_counts_as_a_filter(void **state)
     assert_non_null(strstr(config, " filter=[\"r!^/dev/(sdb)$!\",\"r!^/dev/(zvol|rbd)/"));
 }
 
-static void a_group_is_complete_only_with_all_its_devices(void **state)
+static void a_group_is_complete_only_with_all_its_devices(void **)
 {
-    (void)state;
     static const struct {
         const char *report, *devices;
         bool is_complete, is_unique;
@@ -170,9 +161,8 @@ static void a_group_is_complete_only_with_all_its_devices(void **state)
     }
 }
 
-static void a_list_of_volumes_confirms_only_an_unchanged_group(void **state)
+static void a_list_of_volumes_confirms_only_an_unchanged_group(void **)
 {
-    (void)state;
     const struct worker_members known = {.uuid = "U", .devices = "/dev/sdb,/dev/sdd"};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_true(worker_members_match("  data|twi-aotz--|4096||1.0|2.0|5||U|2|0\n", &known, &arena));
@@ -182,9 +172,8 @@ static void a_list_of_volumes_confirms_only_an_unchanged_group(void **state)
         assert_false(worker_members_match(others[i], &known, &arena));
 }
 
-static void only_a_device_that_waits_for_a_server_is_silent(void **state)
+static void only_a_device_that_waits_for_a_server_is_silent(void **)
 {
-    (void)state;
     static const struct {
         struct worker_link link;
         enum worker_reach reach;
@@ -212,9 +201,8 @@ static void only_a_device_that_waits_for_a_server_is_silent(void **state)
     assert_int_equal(worker_reach_of_stack(below, 2, false), WORKER_REACH_OFFLINE);
 }
 
-static void a_scan_leaves_out_hidden_shares(void **state)
+static void a_scan_leaves_out_hidden_shares(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char listing[] = "Disk|print$|Drivers\nDisk|my media|Films\nIPC|IPC$|Service\nSMB1 disabled\n";
     Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();

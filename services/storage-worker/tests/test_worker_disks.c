@@ -42,9 +42,8 @@ static void assert_refusal(const Atoll__Disk__V1__DiskList *disks, const char *d
     assert_non_null(strstr(error.text, cause));
 }
 
-static void a_disk_in_use_is_refused_with_its_user(void **state)
+static void a_disk_in_use_is_refused_with_its_user(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char pvs[] = "  /dev/sde|8|8|data|8|8|0\n  /dev/sdf|8|0|old|8|0|1\n  /dev/zd0|8|0|old|8|0|1\n";
     char data[] = "data";
@@ -73,9 +72,8 @@ static void a_disk_in_use_is_refused_with_its_user(void **state)
                         "/dev/disk/by-id/xen-Disk_1");
 }
 
-static void a_disk_that_passes_can_have_warnings(void **state)
+static void a_disk_that_passes_can_have_warnings(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char ata[] =
         "{\"smart_status\":{\"passed\":true},\"temperature\":{\"current\":31},"
@@ -96,9 +94,8 @@ static void a_disk_that_passes_can_have_warnings(void **state)
     assert_string_equal(atl_smart_read("", &arena)->health, "UNKNOWN");
 }
 
-static void an_attribute_counts_by_its_name_and_the_model(void **state)
+static void an_attribute_counts_by_its_name_and_the_model(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const struct {
         const char *model, *name, *raw;
@@ -125,9 +122,8 @@ static void an_attribute_counts_by_its_name_and_the_model(void **state)
     }
 }
 
-static void the_status_of_a_pool_has_its_tree(void **state)
+static void the_status_of_a_pool_has_its_tree(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char report[] = "  pool: tank\n"
                     " state: DEGRADED\n"
@@ -183,9 +179,8 @@ static const char *layout_of(const char *level, const char *letters, Atoll__Disk
     return atl_arena_strdup(arena, text.data);
 }
 
-static void a_level_needs_its_disks(void **state)
+static void a_level_needs_its_disks(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Disk__V1__DraidConfig draid = {.data = 2, .spares = 1};
     assert_string_equal(layout_of("raid10", "abcd", NULL, &arena), "mirror a b mirror c d ");

@@ -7,9 +7,8 @@
 #include "core/mounts.h"
 #include "core/rbd.h"
 
-static void a_discovery_yields_no_options(void **state)
+static void a_discovery_yields_no_options(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char listing[] = "[2001:db8::1]:3261,2 iqn.2026-01.org.example:a\n--op=delete:1,1 iqn.b\nsan:3260,1 "
                      "--logout\nsan eui.02\n";
@@ -20,9 +19,8 @@ static void a_discovery_yields_no_options(void **state)
     assert_string_equal(reply.findings[1]->detail, "san:3260");
 }
 
-static void a_lun_has_the_id_that_udev_gives_it(void **state)
+static void a_lun_has_the_id_that_udev_gives_it(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_string_equal(worker_lun_id("naa.6001405abc", &arena), "scsi-36001405abc");
     assert_string_equal(worker_lun_id("t10.IET     00010001  ", &arena), "scsi-1IET_00010001");
@@ -30,9 +28,8 @@ static void a_lun_has_the_id_that_udev_gives_it(void **state)
     assert_string_equal(worker_lun_id_of_name("0.0.12.scsi-36001405abc"), "scsi-36001405abc");
 }
 
-static void a_serial_is_compared_whole(void **state)
+static void a_serial_is_compared_whole(void **)
 {
-    (void)state;
     static const uint8_t page[] = {0, 0x80, 0, 4, 'a', 'b', 'c', 0};
     assert_true(worker_serial_is(page, sizeof page, "abc"));
     assert_false(worker_serial_is(page, sizeof page, "abe"));
@@ -40,9 +37,8 @@ static void a_serial_is_compared_whole(void **state)
     assert_false(worker_serial_is(NULL, 0, ""));
 }
 
-static void the_kernel_gets_one_protocol_for_all_monitors(void **state)
+static void the_kernel_gets_one_protocol_for_all_monitors(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct worker_monitors monitors;
     assert_true(worker_monitors_read(
@@ -53,9 +49,8 @@ static void the_kernel_gets_one_protocol_for_all_monitors(void **state)
     assert_false(monitors.is_v2);
 }
 
-static void only_plain_snapshots_are_read_from_a_header(void **state)
+static void only_plain_snapshots_are_read_from_a_header(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
 #define SNAPSHOT(rest)                                                                                       \
     "\10\10\100\0\0\0"                                                                                       \
@@ -70,9 +65,8 @@ static void only_plain_snapshots_are_read_from_a_header(void **state)
     assert_null(worker_rbd_snapshot_read(deleted, sizeof deleted, &arena));
 }
 
-static void a_client_belongs_to_the_only_node_at_its_address(void **state)
+static void a_client_belongs_to_the_only_node_at_its_address(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const addresses[][2] = {
         {"192.0.2.1:0/77", "192.0.2.1"},
@@ -89,9 +83,8 @@ static void a_client_belongs_to_the_only_node_at_its_address(void **state)
     assert_null(worker_ceph_find_node(nodes, ATL_COUNT(nodes), "192.0.2.2"));
 }
 
-static void a_mount_is_found_at_a_path_with_spaces(void **state)
+static void a_mount_is_found_at_a_path_with_spaces(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char table[] = "nas:/a\\040b /mnt/내\\040자료\\0401 nfs4 rw 0 0\n";
     assert_string_equal(worker_mounts_find(table, "/mnt/내 자료 1", &arena), "nfs4");

@@ -7,9 +7,8 @@
 
 enum { WORKER, DRIVER };
 
-static void a_driver_gets_one_connection_for_each_offer(void **state)
+static void a_driver_gets_one_connection_for_each_offer(void **)
 {
-    (void)state;
     int control[2];
     int connection[2];
     char byte = 0;
@@ -26,9 +25,8 @@ static void a_driver_gets_one_connection_for_each_offer(void **state)
     assert_false(worker_reuse_offer(control[DRIVER]));
 }
 
-static void a_driver_that_has_given_up_gets_no_connection(void **state)
+static void a_driver_that_has_given_up_gets_no_connection(void **)
 {
-    (void)state;
     int control[2];
     assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, control), 0);
     assert_true(worker_reuse_offer(control[DRIVER]));

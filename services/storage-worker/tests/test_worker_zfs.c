@@ -4,9 +4,8 @@
 #include "core/zfs.h"
 #include "core/zfs_import.h"
 
-static void a_report_gives_sizes_origins_and_warnings(void **state)
+static void a_report_gives_sizes_origins_and_warnings(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char report[] =
         "tank/a\tfilesystem\t-\t0\t96\t900\t100\t1\t-\tno\t-\t/my pool/a\n"
@@ -27,18 +26,16 @@ static void a_report_gives_sizes_origins_and_warnings(void **state)
                         "the pool is overcommitted: its volumes can grow to 200 % of its size");
 }
 
-static void a_pool_is_never_an_option_or_a_snapshot(void **state)
+static void a_pool_is_never_an_option_or_a_snapshot(void **)
 {
-    (void)state;
     assert_true(worker_zfs_pool_ok("rpool/data"));
     static const char *const wrong[] = {"", "-r", "/tank", "tank/", "tank@a", "tank a", "tank/../a", "a';b"};
     for (size_t i = 0; i < ATL_COUNT(wrong); i++)
         assert_false(worker_zfs_pool_ok(wrong[i]));
 }
 
-static void a_lun_is_found_by_its_whole_device(void **state)
+static void a_lun_is_found_by_its_whole_device(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char luns[] = "lun_0 a  /dev/zvol/t/vm-100-disk-10\nlun_1 b s /x/dev/zvol/t/vm-100-disk-1\n"
                                "lun_12 t-vm-100-disk-1 4e-7a /dev/zvol/t/vm-100-disk-1\n";
@@ -51,9 +48,8 @@ static void a_lun_is_found_by_its_whole_device(void **state)
     assert_false(worker_lio_find(luns, "/dev/zvol/t/vm-100-disk-2", &arena, &lun));
 }
 
-static void an_acl_has_its_own_numbers(void **state)
+static void an_acl_has_its_own_numbers(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char luns[] = "lun_1 a s /a\nlun_2 b s /b\nlun_10 c s /c\n"
                                "acl\nmap lun_10 lun_1\nmap lun_1 lun_0\n";
@@ -68,9 +64,8 @@ static void an_acl_has_its_own_numbers(void **state)
 #define VIRTUAL  "/sys/devices/virtual/block/"
 #define LVM_UUID "LVM-0123456789012345678901234567890101234567890123456789012345678901"
 
-static void no_pool_comes_from_the_volume_of_a_guest(void **state)
+static void no_pool_comes_from_the_volume_of_a_guest(void **)
 {
-    (void)state;
     static const struct {
         struct worker_block block;
         enum worker_origin origin;
@@ -103,9 +98,8 @@ static uint64_t choose_pool(const char *name, const char *record_text)
     return worker_pool_choose(listing, name, &record, &guid, NULL) == ATL_OK ? guid : 0;
 }
 
-static void the_remembered_guid_decides_between_pools(void **state)
+static void the_remembered_guid_decides_between_pools(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     assert_int_equal(choose_pool("tank", "11\n"), 11);
     assert_int_equal(choose_pool("tank", "18446744073709551615 found\n"), UINT64_MAX);
@@ -118,9 +112,8 @@ static void the_remembered_guid_decides_between_pools(void **state)
     assert_false(worker_pool_record_read("11\n").is_found);
 }
 
-static void an_import_mounts_what_zfs_would(void **state)
+static void an_import_mounts_what_zfs_would(void **)
 {
-    (void)state;
     char text[] = "t/a\ton\tno\t-\tlegacy\nt\ton\t"
                   "yes\t-\t/t\nt/b\tnoauto\tno\t-\t/\n"
                   "t/c\ton\tno\tunavailable\t/t/c\nt/d\ton\tno\t-\t/t/d\n";
@@ -129,9 +122,8 @@ static void an_import_mounts_what_zfs_would(void **state)
     assert_null(worker_pool_next_mount(&report));
 }
 
-static void a_subvolume_lies_with_its_guest(void **state)
+static void a_subvolume_lies_with_its_guest(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct worker_subvolume disk = worker_subvolume_of("new-vm-100-disk-7.raw", &arena);
     assert_string_equal(disk.name, "new-vm-100-disk-7");
@@ -139,9 +131,8 @@ static void a_subvolume_lies_with_its_guest(void **state)
     assert_null(worker_subvolume_snapshot("vm-100-disk-1", "vm-100-disk-10@one"));
 }
 
-static void only_the_folders_of_containers_let_a_mount_point_be_closed(void **state)
+static void only_the_folders_of_containers_let_a_mount_point_be_closed(void **)
 {
-    (void)state;
     assert_true(worker_zfs_is_guest_folder("subvol-100-disk-0"));
     assert_true(worker_zfs_is_guest_folder("bin-1-3fa2c9-0-subvol-100-disk-0"));
     assert_false(worker_zfs_is_guest_folder("photos"));

@@ -3,9 +3,8 @@
 
 #include "atoll/store/v1/store.msg.h"
 
-static void setters_mark_even_zero_as_given(void **state)
+static void setters_mark_even_zero_as_given(void **)
 {
-    (void)state;
     Atoll__Store__V1__File file = pb_store_file();
     assert_false(file.has_absent || file.has_content);
     pb_store_file_set_absent(&file, false);
@@ -13,9 +12,8 @@ static void setters_mark_even_zero_as_given(void **state)
     assert_true(file.has_absent && file.has_content);
 }
 
-static void set_borrows_a_string_and_copy_copies_it(void **state)
+static void set_borrows_a_string_and_copy_copies_it(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Store__V1__File *file = pb_store_file_new(&arena);
     const char *path = "user.cfg";
@@ -28,9 +26,8 @@ static void set_borrows_a_string_and_copy_copies_it(void **state)
     assert_null(file->path);
 }
 
-static void add_keeps_the_items_of_an_existing_list(void **state)
+static void add_keeps_the_items_of_an_existing_list(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Store__V1__ListReply reply = pb_store_list_reply();
     const Atoll__Store__V1__File *files[100];

@@ -70,25 +70,22 @@ static const char *result_of(size_t node)
     return backup_job_state_read(world.stored, world.size, &world.arena)->run[node]->result;
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     world = (struct world){.guests = {{.vmid = 100, .node = "a"}, {.vmid = 101, .node = "b"}}};
     set_job("\tschedule 1:00\n");
     settle(A, START);
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     atl_arena_done(&world.arena);
     return 0;
 }
 
-static void each_event_runs_once_on_nodes_whose_clocks_differ(void **state)
+static void each_event_runs_once_on_nodes_whose_clocks_differ(void **)
 {
-    (void)state;
     for (int64_t now = START; now < START + 3 * DAY; now += 300) {
         settle(A, now);
         settle(B, now - 200);
@@ -96,9 +93,8 @@ static void each_event_runs_once_on_nodes_whose_clocks_differ(void **state)
     expect(3, 3, 0);
 }
 
-static void a_guest_that_migrates_between_the_starts_is_backed_up_once(void **state)
+static void a_guest_that_migrates_between_the_starts_is_backed_up_once(void **)
 {
-    (void)state;
     settle(A, START + 1800);
     world.guests[0].node = "b";
     world.guests[1].node = "a";
@@ -107,18 +103,16 @@ static void a_guest_that_migrates_between_the_starts_is_backed_up_once(void **st
     expect(1, 1, 0);
 }
 
-static void a_clock_that_goes_back_repeats_nothing(void **state)
+static void a_clock_that_goes_back_repeats_nothing(void **)
 {
-    (void)state;
     settle(A, START + 1800);
     settle(A, START - HOUR);
     settle(A, START + 1800);
     expect(1, 0, 0);
 }
 
-static void a_clock_that_was_years_ahead_does_not_block_the_job(void **state)
+static void a_clock_that_was_years_ahead_does_not_block_the_job(void **)
 {
-    (void)state;
     world.guests[1].node = "a";
     settle(A, START + 3650 * DAY);
     expect(0, 0, 1);
@@ -127,9 +121,8 @@ static void a_clock_that_was_years_ahead_does_not_block_the_job(void **state)
     expect(1, 1, 1);
 }
 
-static void another_node_reports_a_missed_run_once(void **state)
+static void another_node_reports_a_missed_run_once(void **)
 {
-    (void)state;
     for (int64_t now = START; now < START + DAY + 2 * HOUR; now += 300)
         settle(A, now);
     settle(B, START + DAY + 2 * HOUR);
@@ -139,18 +132,16 @@ static void another_node_reports_a_missed_run_once(void **state)
     assert_string_equal(result_of(B), "ok");
 }
 
-static void repeat_missed_makes_up_several_events_with_one_run(void **state)
+static void repeat_missed_makes_up_several_events_with_one_run(void **)
 {
-    (void)state;
     set_job("\tschedule 1:00\n\trepeat-missed 1\n\tnode a\n");
     settle(A, START + 5 * DAY + 7 * HOUR);
     settle(B, START + 5 * DAY + 7 * HOUR);
     expect(1, 0, 0);
 }
 
-static void a_run_waits_for_the_previous_one(void **state)
+static void a_run_waits_for_the_previous_one(void **)
 {
-    (void)state;
     world.guests[1].node = "a";
     world.holds = true;
     settle(A, START + 1800);
@@ -161,9 +152,8 @@ static void a_run_waits_for_the_previous_one(void **state)
     expect(2, 2, 0);
 }
 
-static void events_while_a_job_is_disabled_do_not_count(void **state)
+static void events_while_a_job_is_disabled_do_not_count(void **)
 {
-    (void)state;
     set_job("\tschedule 1:00\n\tenabled 0\n");
     settle(A, START + 60);
     set_job("\tschedule 1:00\n\trepeat-missed 1\n");
@@ -171,9 +161,8 @@ static void events_while_a_job_is_disabled_do_not_count(void **state)
     expect(0, 0, 0);
 }
 
-static void consecutive_guests_are_spread_evenly(void **state)
+static void consecutive_guests_are_spread_evenly(void **)
 {
-    (void)state;
     int counts[6] = {0};
     for (uint32_t vmid = 100; vmid < 160; vmid++) {
         assert_int_equal(backup_spread_delay(vmid, 0), 0);

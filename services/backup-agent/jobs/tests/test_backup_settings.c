@@ -13,9 +13,8 @@ static Atoll__Backup__V1__VzdumpSettings *parse(const char *text)
     return backup_settings_parse(text, strlen(text), &arena, &warnings);
 }
 
-static void given_options_override_those_of_the_node(void **state)
+static void given_options_override_those_of_the_node(void **)
 {
-    (void)state;
     const Atoll__Backup__V1__VzdumpSettings *node =
         parse("\xef\xbb\xbf# x\r\ndumpdir: /srv\r\nCompress = \"ZSTD\" # best\r\nzstd 0\r\nall: yes\r\n"
               "exclude-path: '/a b' *.tmp\nexclude_path: /c\nnotes-template: a # b\nbwlimit: 5\n");
@@ -37,9 +36,8 @@ static void given_options_override_those_of_the_node(void **state)
     assert_true(request->stdexcludes);
 }
 
-static void a_mistyped_retention_prunes_nothing(void **state)
+static void a_mistyped_retention_prunes_nothing(void **)
 {
-    (void)state;
     static const char *const lines[] = {"prune-backups: keep-lats=9", "prune-backup: keep-last=9",
                                         "remove: nope"};
     for (size_t i = 0; i < ATL_COUNT(lines); i++) {
@@ -49,9 +47,8 @@ static void a_mistyped_retention_prunes_nothing(void **state)
     assert_true(backup_settings_complete(parse("mode: fast"), &arena)->options->remove);
 }
 
-static void notes_expand_variables_and_escapes_once(void **state)
+static void notes_expand_variables_and_escapes_once(void **)
 {
-    (void)state;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     const struct atl_param variables[] = {{"vmid", "{{vmid}}\\n"}};
     assert_int_equal(backup_notes_expand("{{vmid}}\\n\\\\n {{ {x}", variables, 1, &out, NULL), ATL_OK);
@@ -71,9 +68,8 @@ static const char *selected(const struct backup_guests *all, const char *option)
     return text;
 }
 
-static void selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone(void **state)
+static void selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone(void **)
 {
-    (void)state;
     static const char mark[] = "#Temporary guest 103 of a test restore.\n";
     struct backup_guests all = {0};
     backup_guests_add(&all, "nodes/a/lxc/1000.conf", "", 0, &arena);
@@ -88,9 +84,8 @@ static void selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone(v
     assert_string_equal(selected(&all, "vmid: 1000 200,1000"), "200@ 1000@a ");
 }
 
-static void a_mount_point_is_included_unless_it_has_backup_0(void **state)
+static void a_mount_point_is_included_unless_it_has_backup_0(void **)
 {
-    (void)state;
     static const char text[] =
         "rootfs: s:100/r.raw\nmp0: s:100/a.raw,mp=/a\nmp1: s:100/b.raw,mp=/b,backup=no\n"
         "mp2: /srv,mp=/c,backup=1\nunused0: s:100/u.raw\n";
@@ -102,7 +97,7 @@ static void a_mount_point_is_included_unless_it_has_backup_0(void **state)
                                                          strcmp(row->children[i]->name, "s:100/a.raw") == 0);
 }
 
-static void data_without_a_backup_is_found(ATL_UNUSED void **state)
+static void data_without_a_backup_is_found(void **)
 {
     static const char container[] = "mp0: /srv,mp=/a\nmp1: /srv,mp=/b,backup=0\nmp2: /srv,mp=/c,ro=1\n"
                                     "mp3: local:vm-100-disk-1,mp=/d\nunused0: local:vm-100-disk-2\n";

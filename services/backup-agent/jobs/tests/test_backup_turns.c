@@ -7,9 +7,8 @@
 
 static struct backup_place places[BACKUP_PLACES];
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     memset(places, 0, sizeof places);
     return 0;
 }
@@ -34,9 +33,8 @@ static int find_due(void)
     return due;
 }
 
-static void many_tasks_and_long_turns_give_a_user_no_more_time(void **state)
+static void many_tasks_and_long_turns_give_a_user_no_more_time(void **)
 {
-    (void)state;
     const int64_t turn_ms[] = {1000, 1000, 1000, 100};
     int64_t used_ms[4] = {0};
     for (size_t i = 0; i < 4; i++)
@@ -52,9 +50,8 @@ static void many_tasks_and_long_turns_give_a_user_no_more_time(void **state)
     assert_int_equal(used_ms[1] + used_ms[2], 0);
 }
 
-static void a_new_task_inherits_the_charge_of_its_user(void **state)
+static void a_new_task_inherits_the_charge_of_its_user(void **)
 {
-    (void)state;
     arrive(0, "ann@pve", BACKUP_PLACE_ENDED);
     arrive(1, "ann@pve", BACKUP_PLACE_WAITING);
     arrive(2, "bob@pve", BACKUP_PLACE_WAITING);
@@ -63,9 +60,8 @@ static void a_new_task_inherits_the_charge_of_its_user(void **state)
     assert_int_equal(find_due(), 2);
 }
 
-static void a_stalled_task_blocks_only_its_guest_and_the_shutdowns_of_its_user(void **state)
+static void a_stalled_task_blocks_only_its_guest_and_the_shutdowns_of_its_user(void **)
 {
-    (void)state;
     arrive(0, "ann@pve", BACKUP_PLACE_RUNNING);
     arrive(1, "bob@pve", BACKUP_PLACE_WAITING);
     arrive(2, "ann@pve", BACKUP_PLACE_WAITING);
@@ -77,9 +73,8 @@ static void a_stalled_task_blocks_only_its_guest_and_the_shutdowns_of_its_user(v
     assert_int_equal(find_due(), 3);
 }
 
-static void tasks_with_hook_scripts_do_not_interleave(void **state)
+static void tasks_with_hook_scripts_do_not_interleave(void **)
 {
-    (void)state;
     arrive(0, "ann@pve", BACKUP_PLACE_WAITING);
     arrive(1, "bob@pve", BACKUP_PLACE_WAITING);
     places[0].has_script = true;
@@ -90,9 +85,8 @@ static void tasks_with_hook_scripts_do_not_interleave(void **state)
     assert_int_equal(find_due(), 0);
 }
 
-static void a_full_node_still_admits_the_first_task_of_a_user(void **state)
+static void a_full_node_still_admits_the_first_task_of_a_user(void **)
 {
-    (void)state;
     assert_true(backup_turn_admits(15, 31));
     assert_false(backup_turn_admits(16, 16));
     assert_false(backup_turn_admits(1, 32));

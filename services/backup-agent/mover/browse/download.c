@@ -44,7 +44,7 @@ static enum atl_code check_archive(const struct download_op *op, bool ok, struct
     return atl_fail(err, ATL_E_IO, NULL, "cannot write the archive: %s", cause ? cause : "unknown cause");
 }
 
-static la_ssize_t on_output(ATL_UNUSED struct archive *archive, void *user, const void *bytes, size_t size)
+static la_ssize_t on_output(struct archive *, void *user, const void *bytes, size_t size)
 {
     struct download_op *op = user;
     if (!op->is_open || op->stream_error.code != ATL_OK)

@@ -142,10 +142,8 @@ static enum atl_code answer_requests(struct read_op *op, int stream_fd, struct a
     return ATL_OK;
 }
 
-static enum atl_code send_chunk(void *context, uint64_t offset, const void *data, size_t size,
-                                struct atl_error *err)
+static enum atl_code send_chunk(void *context, uint64_t, const void *data, size_t size, struct atl_error *err)
 {
-    (void)offset;
     return atl_file_stream_write(context, data, size, err);
 }
 

@@ -17,9 +17,8 @@ static struct backup_replication_config read_config(struct atl_arena *arena)
     return config;
 }
 
-static void jobs_are_sorted_and_unknown_sections_survive(void **state)
+static void jobs_are_sorted_and_unknown_sections_survive(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     struct backup_replication_config config = read_config(&arena);
@@ -32,9 +31,8 @@ static void jobs_are_sorted_and_unknown_sections_survive(void **state)
     assert_non_null(strstr(out.data, "other: 102-0"));
 }
 
-static void a_change_checks_its_options(void **state)
+static void a_change_checks_its_options(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct backup_replication_config config = read_config(&arena);
     struct backup_replication_job *job = &config.jobs[0];
@@ -54,9 +52,8 @@ static void a_change_checks_its_options(void **state)
     assert_string_equal(job->section->settings->schedule, "daily");
 }
 
-static void only_the_job_to_the_new_node_reverses(void **state)
+static void only_the_job_to_the_new_node_reverses(void **)
 {
-    (void)state;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct backup_replication_config config = read_config(&arena);
     assert_false(backup_replication_follow(&config.jobs[0], "n1", &arena));
@@ -77,9 +74,8 @@ static int64_t next_after_noon(const struct backup_replication_job *job,
     return backup_replication_next(job, state, NOON + 5, NULL, &time) ? time - NOON : -1;
 }
 
-static void runs_follow_the_schedule_and_failures_back_off(void **state)
+static void runs_follow_the_schedule_and_failures_back_off(void **)
 {
-    (void)state;
     static const int64_t delays[] = {60, 120, 240, 480, 960, 1800, 1800};
     static char error[] = "no space";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

@@ -77,8 +77,8 @@ static enum atl_code fetch_chunk(struct backup_s3 *s3, const char *key, const ch
 }
 
 /* No order of requests is faster than another. */
-static enum atl_code bucket_locate(ATL_UNUSED void *self, ATL_UNUSED const struct atl_pbs_digest *digest,
-                                   uint64_t *ret_position, ATL_UNUSED struct atl_error *err)
+static enum atl_code bucket_locate(void *, const struct atl_pbs_digest *, uint64_t *ret_position,
+                                   struct atl_error *)
 {
     *ret_position = 1;
     return ATL_OK;
@@ -147,7 +147,7 @@ enum atl_code backup_store_open(struct backup_store *store, const Atoll__Datasto
 
 /* --- for a task, which owns the ledger --- */
 
-static void bucket_close(ATL_UNUSED void *self)
+static void bucket_close(void *)
 {
 }
 
@@ -171,8 +171,7 @@ static enum atl_code bucket_read(void *self, const struct atl_pbs_digest *digest
     return code;
 }
 
-static enum atl_code bucket_mark_bad(void *self, const struct atl_pbs_digest *digest,
-                                     ATL_UNUSED struct atl_error *err)
+static enum atl_code bucket_mark_bad(void *self, const struct atl_pbs_digest *digest, struct atl_error *)
 {
     struct backup_bucket *bucket = self;
     backup_s3_ledger_enter(&bucket->ledger, backup_s3_chunk_key(digest).text)->trust = BACKUP_S3_BAD;

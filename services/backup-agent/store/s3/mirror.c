@@ -282,8 +282,7 @@ static enum atl_code review_copies(struct refresh *refresh, struct atl_error *er
 }
 
 /* One object that the key may not read must not hide the other snapshots. */
-static enum atl_code fetch_snapshot(void *user, size_t item, ATL_UNUSED struct backup_checker *checker,
-                                    struct atl_error *err)
+static enum atl_code fetch_snapshot(void *user, size_t item, struct backup_checker *, struct atl_error *err)
 {
     const struct refresh *refresh = user;
     struct atl_error *fault = &refresh->faults[item];

@@ -84,8 +84,8 @@ static void sweep_done(struct sweep *sweep)
     atl_pbs_digest_map_done(&sweep->used);
 }
 
-static enum atl_code mark_chunks(void *user, ATL_UNUSED const char *name, const struct atl_pbs_index *index,
-                                 ATL_UNUSED struct atl_error *err)
+static enum atl_code mark_chunks(void *user, const char *, const struct atl_pbs_index *index,
+                                 struct atl_error *)
 {
     for (size_t i = 0; i < index->count; i++)
         atl_pbs_digest_map_set(user, &index->digests[i], 1);
@@ -133,8 +133,7 @@ static enum atl_code find_garbage(struct sweep *sweep, struct atl_error *err)
 }
 
 /* A legal hold on one object must not keep the others. */
-static enum atl_code sweep_item(void *user, size_t item, ATL_UNUSED struct backup_checker *checker,
-                                struct atl_error *err)
+static enum atl_code sweep_item(void *user, size_t item, struct backup_checker *, struct atl_error *err)
 {
     struct sweep *sweep = user;
     struct backup_s3_object *object = sweep->garbage.items[sweep->first + item];

@@ -48,7 +48,7 @@ static void want_object(struct upload *upload, const char *key)
 }
 
 static enum atl_code want_file(void *user, const char *name, const struct atl_pbs_index *index,
-                               ATL_UNUSED struct atl_error *err)
+                               struct atl_error *)
 {
     struct upload *upload = user;
     const struct backup_ref *ref = &upload->copy->ref;

@@ -25,7 +25,7 @@ static void on_chunk_moved(struct atl_pool_job *pool_job)
     (void)backup_exchange_answer(exchange, true);
 }
 
-static void on_jobs_finished(void *pool, ATL_UNUSED unsigned int events)
+static void on_jobs_finished(void *pool, unsigned int)
 {
     atl_pool_collect(pool, SIZE_MAX);
 }

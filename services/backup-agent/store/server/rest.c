@@ -34,9 +34,8 @@ struct json_object *backup_json_group(const struct backup_ref *group)
 }
 
 /* Clients choose their features by the version, so it is that of the protocol. */
-static enum atl_code get_version(struct backup_access *access, struct backup_call *call)
+static enum atl_code get_version(struct backup_access *, struct backup_call *call)
 {
-    (void)access;
     struct json_object *data = json_object_new_object();
     backup_json_text(data, "version", "3.4");
     backup_json_text(data, "release", "0");

@@ -20,7 +20,7 @@ struct client {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* In each round, discards the answers and sends a slice. Leaves a few rounds after the last one. */
-static void on_round(void *user, ATL_UNUSED unsigned int events)
+static void on_round(void *user, unsigned int)
 {
     struct client *client = user;
     static char answers[1 << 16];
@@ -37,9 +37,8 @@ static void on_round(void *user, ATL_UNUSED unsigned int events)
     }
 }
 
-bool backup_session_is_chunk_call(const struct backup_session *session, const struct backup_call *call)
+bool backup_session_is_chunk_call(const struct backup_session *, const struct backup_call *call)
 {
-    (void)session;
     return strstr(call->request.path, "chunk") != NULL;
 }
 
@@ -59,30 +58,26 @@ static void fill_reply(struct backup_call *call, size_t size)
     atl_buf_add(&call->reply, zeros, size);
 }
 
-enum atl_code backup_session_begin_chunk(struct backup_session *session, struct backup_call *call,
+enum atl_code backup_session_begin_chunk(struct backup_session *, struct backup_call *call,
                                          struct backup_chunk_job *ret_job)
 {
-    (void)session;
     return read_size(call, NULL, &ret_job->size);
 }
 
-enum atl_code backup_session_move_chunk(struct backup_session *session, struct backup_call *call,
-                                        const struct backup_chunk_job *job, struct backup_checker *checker)
+enum atl_code backup_session_move_chunk(struct backup_session *, struct backup_call *call,
+                                        const struct backup_chunk_job *job, struct backup_checker *)
 {
-    (void)session, (void)checker;
     fill_reply(call, job->size);
     return job->size == 1 ? atl_fail(&call->error, ATL_E_INVALID, NULL, "bad chunk") : ATL_OK;
 }
 
-void backup_session_end_chunk(struct backup_session *session, const struct backup_chunk_job *job)
+void backup_session_end_chunk(struct backup_session *, const struct backup_chunk_job *job)
 {
-    (void)session;
     atl_assert(job->size != 1);
 }
 
-enum atl_code backup_session_serve(struct backup_session *session, struct backup_call *call)
+enum atl_code backup_session_serve(struct backup_session *, struct backup_call *call)
 {
-    (void)session;
     size_t size = 0;
     enum atl_code code = read_size(call, &call->body, &size);
     fill_reply(call, size);

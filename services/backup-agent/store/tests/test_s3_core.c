@@ -16,7 +16,7 @@
 #define DAY            INT64_C(86400)
 
 /* botocore has computed the expected signature. */
-static void a_signature_covers_escaped_and_sorted_parts(ATL_UNUSED void **state)
+static void a_signature_covers_escaped_and_sorted_parts(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Datastore__V1__Account account = pb_datastore_account();
@@ -57,7 +57,7 @@ static const struct atl_xml *parse(const char *text, struct atl_arena *arena)
     return top;
 }
 
-static void a_doubtful_answer_never_means_that_objects_are_missing(ATL_UNUSED void **state)
+static void a_doubtful_answer_never_means_that_objects_are_missing(void **)
 {
     static const char *const pages[] = {
         "<html/>", "<ListBucketResult/>",
@@ -73,7 +73,7 @@ static void a_doubtful_answer_never_means_that_objects_are_missing(ATL_UNUSED vo
         ATL_E_ABSENT);
 }
 
-static void each_slowdown_doubles_the_pause_until_the_tries_end(ATL_UNUSED void **state)
+static void each_slowdown_doubles_the_pause_until_the_tries_end(void **)
 {
     struct backup_s3_retry retry = {.tries_max = 3};
     assert_int_equal(backup_s3_next_pause(&retry, ATL_E_LIMIT, NULL, 0), 250 * ATL_MS);
@@ -86,7 +86,7 @@ static void each_slowdown_doubles_the_pause_until_the_tries_end(ATL_UNUSED void 
                      0);
 }
 
-static void a_key_cannot_leave_the_folder_of_the_store(ATL_UNUSED void **state)
+static void a_key_cannot_leave_the_folder_of_the_store(void **)
 {
     static const char *const keys[] = {".cnt/ns/../vm/1/2026-01-31T12:00:00Z/index.json.blob",
                                        ".cnt/vm/../2026-01-31T12:00:00Z/index.json.blob",
@@ -114,7 +114,7 @@ static const struct backup_s3_object *observe_history(struct backup_s3_ledger *l
     return backup_s3_ledger_enter(ledger, MANIFEST);
 }
 
-static void the_writer_keeps_its_version_and_a_reader_chooses_by_time(ATL_UNUSED void **state)
+static void the_writer_keeps_its_version_and_a_reader_chooses_by_time(void **)
 {
     LEDGER_AT_EXIT struct backup_s3_ledger writer = {0};
     LEDGER_AT_EXIT struct backup_s3_ledger reader = {.follows = true};
@@ -131,7 +131,7 @@ static void the_writer_keeps_its_version_and_a_reader_chooses_by_time(ATL_UNUSED
     assert_false(observe_history(&too_early)->is_present);
 }
 
-static void a_reused_chunk_is_always_locked_and_extended_once_a_generation(ATL_UNUSED void **state)
+static void a_reused_chunk_is_always_locked_and_extended_once_a_generation(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Datastore__V1__Store store = pb_datastore_store();
@@ -157,7 +157,7 @@ static void a_reused_chunk_is_always_locked_and_extended_once_a_generation(ATL_U
     assert_int_equal(backup_s3_plan_lock(&store, NOON + 2 * DAY, NOON, &lock, NULL), ATL_E_INVALID);
 }
 
-static void a_planted_snapshot_prevents_no_copy(ATL_UNUSED void **state)
+static void a_planted_snapshot_prevents_no_copy(void **)
 {
     Atoll__Datastore__V1__SyncSettings settings = pb_datastore_sync_settings();
     struct backup_sync_entry source[2], target[2];

@@ -21,9 +21,8 @@ static enum atl_code parse(struct backup_request *request, const char *head)
     return code == ATL_OK ? backup_request_read_params(request, NULL, NULL) : code;
 }
 
-static void a_head_gives_path_credentials_and_parameters(void **state)
+static void a_head_gives_path_credentials_and_parameters(void **)
 {
-    (void)state;
     REQUEST_AT_EXIT struct backup_request request = {0};
     assert_int_equal(parse(&request, "GET //api2/json/backup?ns=a%2Fb&size=-1 HTTP/1.1\r\n"
                                      "authorization: PBSAPIToken a@pve!t:s\r\n"
@@ -38,9 +37,8 @@ static void a_head_gives_path_credentials_and_parameters(void **state)
     assert_int_equal(backup_params_check(&request, NULL), ATL_E_INVALID);
 }
 
-static void an_ambiguous_head_is_refused(void **state)
+static void an_ambiguous_head_is_refused(void **)
 {
-    (void)state;
     static const char *const heads[] = {
         "GET / HTTP/2\r\n\r\n",
         "GET /%00 HTTP/1.1\r\n\r\n",
@@ -56,9 +54,8 @@ static void an_ambiguous_head_is_refused(void **state)
     }
 }
 
-static void an_image_with_a_gap_cannot_be_closed(void **state)
+static void an_image_with_a_gap_cannot_be_closed(void **)
 {
-    (void)state;
     static const uint8_t gap[ATL_PBS_DIGEST_BYTES] = {0};
     ATL_CLEANUP(backup_upload_done) struct backup_upload upload = {0};
     REQUEST_AT_EXIT struct backup_request request = {0};
@@ -77,9 +74,8 @@ static void an_image_with_a_gap_cannot_be_closed(void **state)
     assert_string_equal(err.text, "'a.fidx' has no chunk at position 0");
 }
 
-static void rights_follow_the_rules_of_the_namespaces(void **state)
+static void rights_follow_the_rules_of_the_namespaces(void **)
 {
-    (void)state;
     static const char users[] = "user:a@pve:1:0:\nacl:1:/datastore/s/team:a@pve:PVEDatastoreUser:\n"
                                 "acl:0:/datastore/s/team/own:a@pve:PVEDatastoreAdmin:\n"
                                 "acl:1:/datastore/s/team/shut:a@pve:NoAccess:\n"
@@ -100,9 +96,8 @@ static void rights_follow_the_rules_of_the_namespaces(void **state)
         assert_int_equal(backup_rights_on(&admitted, cases[i].ns), cases[i].rights);
 }
 
-static void a_filter_includes_and_then_excludes(void **state)
+static void a_filter_includes_and_then_excludes(void **)
 {
-    (void)state;
     static const struct {
         const char *filter;
         enum atl_code code;
@@ -121,9 +116,8 @@ static void a_filter_includes_and_then_excludes(void **state)
     }
 }
 
-static void a_sync_copies_newer_snapshots_and_removes_only_its_own(void **state)
+static void a_sync_copies_newer_snapshots_and_removes_only_its_own(void **)
 {
-    (void)state;
     struct backup_sync_entry source[] = {{.snapshot = {"vm", "1", 1}, .finished = true},
                                          {.snapshot = {"vm", "1", 4}, .finished = true},
                                          {.snapshot = {"vm", "1", 5}, .finished = true},
@@ -150,7 +144,7 @@ static void a_sync_copies_newer_snapshots_and_removes_only_its_own(void **state)
         assert_int_equal(target[i].action, in_target[i]);
 }
 
-static void a_sync_keeps_the_last_good_copy_while_the_source_has_only_damaged_ones(ATL_UNUSED void **state)
+static void a_sync_keeps_the_last_good_copy_while_the_source_has_only_damaged_ones(void **)
 {
     struct backup_sync_entry source[] = {{.snapshot = {"vm", "1", 3}, .finished = true, .failed = true}};
     struct backup_sync_entry target[] = {{.snapshot = {"vm", "1", 1}, .finished = true, .is_own = true},
@@ -164,9 +158,8 @@ static void a_sync_keeps_the_last_good_copy_while_the_source_has_only_damaged_on
     assert_int_not_equal(target[1].action, BACKUP_SYNC_REMOVE);
 }
 
-static void the_time_of_a_verification_comes_from_its_upid(void **state)
+static void the_time_of_a_verification_comes_from_its_upid(void **)
 {
-    (void)state;
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
     atl_pbs_manifest_init(&manifest, &(const struct atl_pbs_snapshot){"vm", "100", 1});
     assert_string_equal(backup_marks_read(&manifest).verify_state, "");
@@ -175,7 +168,7 @@ static void the_time_of_a_verification_comes_from_its_upid(void **state)
     assert_int_equal(backup_marks_read(&manifest).verify_time, 0x65A1B2C3);
 }
 
-static void a_store_verifies_and_a_bucket_gets_nothing_plain_by_default(ATL_UNUSED void **state)
+static void a_store_verifies_and_a_bucket_gets_nothing_plain_by_default(void **)
 {
     Atoll__Datastore__V1__Settings settings = pb_datastore_settings();
     Atoll__Datastore__V1__Store store = pb_datastore_store();
@@ -196,9 +189,8 @@ static void a_store_verifies_and_a_bucket_gets_nothing_plain_by_default(ATL_UNUS
     assert_false(backup_sync_exposes(&job, &(struct backup_sync_entry){0}));
 }
 
-static void a_missed_run_is_due(void **state)
+static void a_missed_run_is_due(void **)
 {
-    (void)state;
     assert_false(backup_is_due("daily", 86400, 2 * 86400 - 1, NULL));
     assert_true(backup_is_due("daily", 86400, 9 * 86400 + 5, NULL));
     assert_false(backup_is_due(NULL, 0, 86400, NULL));
@@ -212,9 +204,8 @@ static enum atl_code parse_pull(struct backup_request *request, const char *quer
     return backup_sync_from_request(request, "pull", ret_sync, NULL);
 }
 
-static void a_pull_keeps_all_filters_and_converts_its_rate(void **state)
+static void a_pull_keeps_all_filters_and_converts_its_rate(void **)
 {
-    (void)state;
     static const struct {
         const char *query;
         enum atl_code code;
@@ -260,7 +251,7 @@ static enum atl_code judge_deletion(const char *group, int64_t now)
     return backup_deletion_judge(&request, &all, now, NULL);
 }
 
-static void a_deletion_takes_one_group_without_locks_or_protections(ATL_UNUSED void **state)
+static void a_deletion_takes_one_group_without_locks_or_protections(void **)
 {
     assert_int_equal(judge_deletion("vm/1", 100), ATL_E_STATE);
     assert_int_equal(judge_deletion("vm/1", 101), ATL_OK);

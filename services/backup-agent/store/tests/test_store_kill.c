@@ -96,9 +96,8 @@ int __wrap_fsync(int fd)
     return 0;
 }
 
-int __wrap_sync_file_range(int fd, off_t offset, off_t size, unsigned int flags)
+int __wrap_sync_file_range(int, off_t, off_t, unsigned int)
 {
-    (void)fd, (void)offset, (void)size, (void)flags;
     take_step();
     return 0;
 }
@@ -191,16 +190,14 @@ static size_t count_names(const char *path)
     return names.count;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *where)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)status, (void)kind, (void)where;
     return remove(path);
 }
 
 /* The store begins with snapshot 1, of the chunks 0 and 1. */
-static int set_up(void **state)
+static int set_up(void **)
 {
-    (void)state;
     for (size_t i = 0; i < CHUNKS; i++)
         digests[i] = atl_pbs_digest_of(NULL, &(const uint8_t){(uint8_t)i}, 1);
     flushed_count = 0;
@@ -215,9 +212,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-    (void)state;
     backup_store_done(&store);
     return nftw(folder, remove_one, 8, FTW_DEPTH | FTW_PHYS);
 }
@@ -269,9 +265,8 @@ static void repair_snapshot(void)
     write_snapshot(1, 0, true);
 }
 
-static void a_killed_repair_leaves_the_snapshot_failed_or_whole(void **state)
+static void a_killed_repair_leaves_the_snapshot_failed_or_whole(void **)
 {
-    (void)state;
     const struct backup_ref ref = ref_of(1);
     const struct backup_snapshot_edit edit = {
         .notes = "kept", .protect = true, .verify_state = "failed", .verify_upid = ""};
@@ -300,9 +295,8 @@ static void back_up_old_chunks(void)
     back_up(3, 0);
 }
 
-static void a_backup_between_marking_and_sweeping_keeps_its_chunks(void **state)
+static void a_backup_between_marking_and_sweeping_keeps_its_chunks(void **)
 {
-    (void)state;
     back_up(2, 4);
     remove_snapshot(1);
     after_marking = back_up_old_chunks;
@@ -314,9 +308,8 @@ static void a_backup_between_marking_and_sweeping_keeps_its_chunks(void **state)
     assert_false(has_chunk(0));
 }
 
-static void a_damaged_index_stops_the_collection(void **state)
+static void a_damaged_index_stops_the_collection(void **)
 {
-    (void)state;
     const struct backup_ref ref = ref_of(1);
     ATL_FREE_AT_EXIT char *path = backup_snapshot_path(&ref, NULL);
     must(backup_file_replace(store.fd, path, "disk.didx", &(const struct atl_buf){0}, &err));
@@ -326,9 +319,8 @@ static void a_damaged_index_stops_the_collection(void **state)
     assert_int_equal(verify(), ATL_E_STATE);
 }
 
-static void an_upload_replaces_a_truncated_chunk(void **state)
+static void an_upload_replaces_a_truncated_chunk(void **)
 {
-    (void)state;
     char name[ATL_PBS_DIGEST_TEXT_SIZE];
     atl_pbs_digest_to_text(&digests[1], name);
     ATL_FREE_AT_EXIT char *path = atl_format("%s/.chunks/%.4s/%s", folder, name, name);
@@ -342,9 +334,8 @@ static void count_lookup(void *count)
     ++*(size_t *)count;
 }
 
-static void a_backup_looks_each_chunk_of_its_base_up_once(void **state)
+static void a_backup_looks_each_chunk_of_its_base_up_once(void **)
 {
-    (void)state;
     size_t lookups = 0;
     const struct backup_ref ref = ref_of(2);
     const struct backup_writer_options options = {

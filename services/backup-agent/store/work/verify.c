@@ -52,11 +52,9 @@ static enum atl_code visit_files(struct verification *verification, const struct
     return ATL_OK;
 }
 
-static enum atl_code gather_index(struct verification *verification, const struct atl_pbs_file *file,
-                                  const struct atl_pbs_index *index, struct atl_error *err)
+static enum atl_code gather_index(struct verification *verification, const struct atl_pbs_file *,
+                                  const struct atl_pbs_index *index, struct atl_error *)
 {
-    (void)file;
-    (void)err;
     for (size_t i = 0; i < index->count; i++) {
         if (atl_pbs_digest_map_get(&verification->results, &index->digests[i]) != 0)
             continue;
@@ -71,10 +69,8 @@ static enum atl_code gather_index(struct verification *verification, const struc
     return ATL_OK;
 }
 
-static enum atl_code locate_chunk(void *user, size_t item, struct backup_checker *checker,
-                                  struct atl_error *err)
+static enum atl_code locate_chunk(void *user, size_t item, struct backup_checker *, struct atl_error *err)
 {
-    (void)checker;
     const struct verification *verification = user;
     struct chunk *chunk = &verification->batch[item];
     const struct backup_store *store = verification->store;

@@ -28,10 +28,8 @@ static int on_damage(VTermRect area, void *user)
     return 1;
 }
 
-static int on_cursor(VTermPos position, VTermPos before, int is_visible, void *user)
+static int on_cursor(VTermPos position, VTermPos, int, void *user)
 {
-    (void)before;
-    (void)is_visible;
     struct screen *screen = user;
     mark_rows(screen, screen->cursor.row, screen->cursor.row + 1);
     mark_rows(screen, position.row, position.row + 1);

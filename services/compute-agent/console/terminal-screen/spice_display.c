@@ -17,20 +17,16 @@ struct update {
 static QXLInstance display;
 static struct update *_Atomic waiting;
 
-static void on_attached(QXLInstance *instance)
+static void on_attached(QXLInstance *)
 {
-    (void)instance;
 }
 
-static void on_compression(QXLInstance *instance, int level)
+static void on_compression(QXLInstance *, int)
 {
-    (void)instance;
-    (void)level;
 }
 
-static void get_init_info(QXLInstance *instance, QXLDevInitInfo *info)
+static void get_init_info(QXLInstance *, QXLDevInitInfo *info)
 {
-    (void)instance;
     *info = (QXLDevInitInfo){.num_memslots_groups = 1,
                              .num_memslots = 1,
                              .memslot_gen_bits = 1,
@@ -38,44 +34,37 @@ static void get_init_info(QXLInstance *instance, QXLDevInitInfo *info)
                              .n_surfaces = 1};
 }
 
-static int get_command(QXLInstance *instance, QXLCommandExt *command)
+static int get_command(QXLInstance *, QXLCommandExt *command)
 {
-    (void)instance;
     struct update *update = atomic_exchange(&waiting, NULL);
     if (update != NULL)
         *command = (QXLCommandExt){.cmd = {.type = QXL_CMD_DRAW, .data = (uintptr_t)update}};
     return update != NULL;
 }
 
-static int request_notification(QXLInstance *instance)
+static int request_notification(QXLInstance *)
 {
-    (void)instance;
     return atomic_load(&waiting) == NULL;
 }
 
 /* The release information is the first member of the update. */
-static void release_update(QXLInstance *instance, QXLReleaseInfoExt release)
+static void release_update(QXLInstance *, QXLReleaseInfoExt release)
 {
-    (void)instance;
     free(release.info);
 }
 
-static int get_cursor_command(QXLInstance *instance, QXLCommandExt *command)
+static int get_cursor_command(QXLInstance *, QXLCommandExt *)
 {
-    (void)instance;
-    (void)command;
     return 0;
 }
 
-static int request_cursor_notification(QXLInstance *instance)
+static int request_cursor_notification(QXLInstance *)
 {
-    (void)instance;
     return 1;
 }
 
-static int flush_resources(QXLInstance *instance)
+static int flush_resources(QXLInstance *)
 {
-    (void)instance;
     return 0;
 }
 

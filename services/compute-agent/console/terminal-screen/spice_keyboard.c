@@ -48,9 +48,8 @@ static unsigned int modifier_of(unsigned int code, bool is_extended)
     return code == ALT ? VTERM_MOD_ALT : VTERM_MOD_NONE;
 }
 
-static void on_scan_code(SpiceKbdInstance *instance, uint8_t byte)
+static void on_scan_code(SpiceKbdInstance *, uint8_t byte)
 {
-    (void)instance;
     bool is_extended = keyboard.is_extended;
     unsigned int code = byte % RELEASED;
     keyboard.is_extended = byte == EXTENDED;
@@ -64,9 +63,8 @@ static void on_scan_code(SpiceKbdInstance *instance, uint8_t byte)
     }
 }
 
-static uint8_t get_lights(SpiceKbdInstance *instance)
+static uint8_t get_lights(SpiceKbdInstance *)
 {
-    (void)instance;
     return keyboard.has_caps_lock ? SPICE_KEYBOARD_MODIFIER_FLAGS_CAPS_LOCK : 0;
 }
 

@@ -114,9 +114,8 @@ static void run_watches(const struct screen *screen, int wait_ms)
     }
 }
 
-static void on_channel(int listener, int events, void *server)
+static void on_channel(int listener, int, void *server)
 {
-    (void)events;
     int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0 && spice_server_add_client(server, fd, 0) != 0)
         (void)close(fd);

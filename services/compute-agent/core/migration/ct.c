@@ -238,11 +238,9 @@ struct rewrite_op {
     size_t count;
 };
 
-static void rewrite_volid(const char *name, char **volid, bool declared_shared, void *user)
+static void rewrite_volid(const char *, char **volid, bool, void *user)
 {
     const struct rewrite_op *rewrite_op = user;
-    (void)name;
-    (void)declared_shared;
     for (size_t i = 0; i < rewrite_op->count; i++) {
         const struct compute_ct_move *move = &rewrite_op->moves[i];
         if (move->to_volid == NULL || strcmp(move->volid, *volid) != 0)

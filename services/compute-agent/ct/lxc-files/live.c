@@ -23,7 +23,7 @@ struct notice {
     struct atl_error error;
 };
 
-bool compute_ct_defer_file(const struct atl_pxar_entry *entry, int fd, ATL_UNUSED void *user)
+bool compute_ct_defer_file(const struct atl_pxar_entry *entry, int fd, void *)
 {
     struct notice notice = {.payload_offset = entry->payload_offset, .size_bytes = entry->size};
     return atl_descriptors_send(COMPUTE_CT_DEFER_FD, &notice, offsetof(struct notice, error), &fd, 1);

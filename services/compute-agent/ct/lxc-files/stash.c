@@ -50,8 +50,7 @@ struct stash_op {
     bool has_moved;
 };
 
-static enum atl_code refuse_name(ATL_UNUSED const char *name, ATL_UNUSED void *user,
-                                 ATL_UNUSED struct atl_error *err)
+static enum atl_code refuse_name(const char *, void *, struct atl_error *)
 {
     return ATL_E_EXISTS;
 }
@@ -74,7 +73,7 @@ static enum atl_code stash_entry(const char *name, void *user, struct atl_error 
 }
 
 /* Ignores failures, because the removal of the file reports them. */
-static int unlock_file(const char *path, const struct stat *info, int kind, ATL_UNUSED struct FTW *place)
+static int unlock_file(const char *path, const struct stat *info, int kind, struct FTW *)
 {
     if (kind == FTW_NS || !(S_ISREG(info->st_mode) || S_ISDIR(info->st_mode)) ||
         compute_ct_read_locks(path) == 0)
@@ -161,8 +160,7 @@ int compute_ct_stash_take(const Atoll__Lxc__V1__FilesSpec *spec, const char *pat
     return ATL_STEAL_FD(fd);
 }
 
-static int remove_old(const char *path, ATL_UNUSED const struct stat *info, ATL_UNUSED int kind,
-                      ATL_UNUSED struct FTW *place)
+static int remove_old(const char *path, const struct stat *, int, struct FTW *)
 {
     return remove(path);
 }

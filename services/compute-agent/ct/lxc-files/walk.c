@@ -105,7 +105,7 @@ static size_t names_max(const struct walker *walker)
 }
 
 /* Stops after one name more than the limit allows. */
-static enum atl_code on_name(const char *name, void *user, ATL_UNUSED struct atl_error *err)
+static enum atl_code on_name(const char *name, void *user, struct atl_error *)
 {
     struct folder *folder = user;
     if (!folder->is_top || strcmp(name, "lost+found") != 0)

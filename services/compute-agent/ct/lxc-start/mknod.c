@@ -186,9 +186,8 @@ static bool answer_request(int fd)
 }
 
 /* The monitor connects again when the container reboots. */
-static void serve_monitor(const Atoll__Lxc__V1__StartSpec *spec, int monitor_fd)
+static void serve_monitor(const Atoll__Lxc__V1__StartSpec *, int monitor_fd)
 {
-    (void)spec;
     struct pollfd fds[] = {{.fd = monitor_fd, .events = POLLIN},
                            {.fd = COMPUTE_CT_COMPANION_FD, .events = POLLIN},
                            {.fd = -1, .events = POLLIN}};

@@ -59,11 +59,8 @@ const char *compute_ct_entry_name(struct archive_entry *entry)
     return name ?: "";
 }
 
-static int remove_one(const char *path, const struct stat *info, int type, struct FTW *position)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-    (void)info;
-    (void)type;
-    (void)position;
     (void)remove(path); /* a file that is in the way fails the write that follows */
     return 0;
 }

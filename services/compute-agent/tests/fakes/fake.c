@@ -52,19 +52,15 @@ static enum atl_code fake_open(const struct compute_driver_options *options, voi
     return ATL_OK;
 }
 
-static enum atl_code fake_state(void *self, uint32_t vmid, enum compute_state *ret_state,
-                                struct atl_error *err)
+static enum atl_code fake_state(void *self, uint32_t vmid, enum compute_state *ret_state, struct atl_error *)
 {
     const struct fake *fake = self;
-    (void)err;
     *ret_state = compute_fakes_get(&fake->guests, vmid).state;
     return ATL_OK;
 }
 
-static struct compute_pause fake_why_paused(void *self, uint32_t vmid)
+static struct compute_pause fake_why_paused(void *, uint32_t)
 {
-    (void)self;
-    (void)vmid;
     return (struct compute_pause){.cause = COMPUTE_PAUSE_USER};
 }
 
@@ -103,9 +99,8 @@ static enum atl_code fake_stop(void *self, uint32_t vmid, struct atl_error *err)
     return change_state(self, "stop", vmid, COMPUTE_STOPPED, err);
 }
 
-static enum atl_code fake_shutdown(void *self, uint32_t vmid, bool agent, struct atl_error *err)
+static enum atl_code fake_shutdown(void *self, uint32_t vmid, bool, struct atl_error *err)
 {
-    (void)agent;
     return change_state(self, "shutdown", vmid, COMPUTE_STOPPED, err);
 }
 
@@ -124,11 +119,10 @@ static enum atl_code fake_resume(void *self, uint32_t vmid, struct atl_error *er
     return change_state(self, "resume", vmid, COMPUTE_RUNNING, err);
 }
 
-static enum atl_code fake_agent(void *self, uint32_t vmid, const char *command, int timeout_s,
-                                char **ret_answer, struct atl_error *err)
+static enum atl_code fake_agent(void *self, uint32_t vmid, const char *command, int, char **ret_answer,
+                                struct atl_error *err)
 {
     struct compute_fake guest;
-    (void)timeout_s;
     ATL_TRY(get_running_guest(self, "agent", vmid, &guest, err));
     if (strstr(command, "guest-ping") == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "guest agent: a simulated guest supports only ping");
@@ -145,37 +139,28 @@ static enum atl_code fake_monitor(void *self, uint32_t vmid, const char *command
     return ATL_OK;
 }
 
-static enum atl_code fake_resize(void *self, uint32_t vmid, const char *target, uint64_t size_bytes,
+static enum atl_code fake_resize(void *self, uint32_t vmid, const char *, uint64_t, struct atl_error *err)
+{
+    struct compute_fake guest;
+    return get_running_guest(self, "change", vmid, &guest, err);
+}
+
+static enum atl_code fake_device(void *self, uint32_t vmid, enum compute_device_action, const char *,
                                  struct atl_error *err)
 {
     struct compute_fake guest;
-    (void)target;
-    (void)size_bytes;
     return get_running_guest(self, "change", vmid, &guest, err);
 }
 
-static enum atl_code fake_device(void *self, uint32_t vmid, enum compute_device_action action,
-                                 const char *xml, struct atl_error *err)
+static enum atl_code fake_set_vcpus(void *self, uint32_t vmid, uint32_t, struct atl_error *err)
 {
     struct compute_fake guest;
-    (void)action;
-    (void)xml;
     return get_running_guest(self, "change", vmid, &guest, err);
 }
 
-static enum atl_code fake_set_vcpus(void *self, uint32_t vmid, uint32_t count, struct atl_error *err)
+static enum atl_code fake_cpu_limits(void *self, uint32_t vmid, uint64_t, uint64_t, struct atl_error *err)
 {
     struct compute_fake guest;
-    (void)count;
-    return get_running_guest(self, "change", vmid, &guest, err);
-}
-
-static enum atl_code fake_cpu_limits(void *self, uint32_t vmid, uint64_t limit_percent, uint64_t units,
-                                     struct atl_error *err)
-{
-    struct compute_fake guest;
-    (void)limit_percent;
-    (void)units;
     return get_running_guest(self, "change", vmid, &guest, err);
 }
 

@@ -60,11 +60,9 @@ static bool fake_running(const struct compute_ct_host *host, uint32_t vmid, stru
 }
 
 static enum atl_code fake_start(const struct compute_ct_host *host, uint32_t vmid,
-                                const struct compute_ct_plan *plan, Atoll__Lxc__V1__StartSpec *spec,
+                                const struct compute_ct_plan *, Atoll__Lxc__V1__StartSpec *,
                                 struct atl_error *err)
 {
-    (void)plan;
-    (void)spec;
     const struct compute_fake guest = {.vmid = vmid,
                                        .state = COMPUTE_RUNNING,
                                        .started = atl_clock_wall_seconds(),
@@ -96,13 +94,10 @@ static enum atl_code fake_stop(const struct compute_ct_host *host, uint32_t vmid
     return stop_guest(host, "stop", vmid, err);
 }
 
-static enum atl_code fake_shutdown(const struct compute_ct_host *host, uint32_t vmid, int halt_signal,
-                                   atl_ns timeout, bool (*stopped)(void *), void *user, struct atl_error *err)
+static enum atl_code fake_shutdown(const struct compute_ct_host *host, uint32_t vmid, int, atl_ns,
+                                   bool (*stopped)(void *), void *, struct atl_error *err)
 {
-    (void)halt_signal;
-    (void)timeout;
     (void)stopped;
-    (void)user;
     return stop_guest(host, "shutdown", vmid, err);
 }
 
@@ -123,10 +118,9 @@ static enum atl_code fake_freeze(const struct compute_ct_host *host, uint32_t vm
 }
 
 static enum atl_code fake_limits(const struct compute_ct_host *host, uint32_t vmid,
-                                 const Atoll__Lxc__V1__Config *config,
-                                 const struct compute_ct_host_info *host_info, struct atl_error *err)
+                                 const Atoll__Lxc__V1__Config *config, const struct compute_ct_host_info *,
+                                 struct atl_error *err)
 {
-    (void)host_info;
     struct compute_fake guest = compute_fakes_get(host->fakes, vmid);
     enum atl_code code = require_running(&guest, err);
     guest.memory = (uint64_t)compute_ct_memory_bytes(config);
@@ -135,41 +129,32 @@ static enum atl_code fake_limits(const struct compute_ct_host *host, uint32_t vm
 
 /* Ignores the archive: a simulated guest has no files. */
 static enum atl_code fake_unpack(const struct compute_ct_host *host, uint32_t vmid,
-                                 Atoll__Lxc__V1__UnpackSpec *spec, struct atl_buf *report,
-                                 struct atl_error *err)
+                                 Atoll__Lxc__V1__UnpackSpec *, struct atl_buf *report, struct atl_error *err)
 {
-    (void)spec;
     atl_buf_text(report, "ostype unmanaged\n");
     return compute_fakes_fault(host->fakes, "unpack", vmid, err);
 }
 
-static enum atl_code fake_grow(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
-                               const char *path, bool running, struct atl_error *err)
+static enum atl_code fake_grow(const struct compute_ct_host *host, uint32_t vmid, const char *, const char *,
+                               bool, struct atl_error *err)
 {
-    (void)slot;
-    (void)path;
-    (void)running;
     return compute_fakes_fault(host->fakes, "change", vmid, err);
 }
 
-static void fake_clean(const struct compute_ct_host *host, uint32_t vmid)
+static void fake_clean(const struct compute_ct_host *, uint32_t vmid)
 {
-    (void)host;
     (void)vmid; /* no clean-up is needed */
 }
 
-static void fake_cpu_load(const struct compute_ct_host *host, uint32_t vmid, uint32_t *load)
+static void fake_cpu_load(const struct compute_ct_host *, uint32_t, uint32_t *load)
 {
-    (void)host;
-    (void)vmid;
     (void)load; /* simulated guests use no CPU */
 }
 
 /* Numbers that differ from guest to guest and stay the same from run to run. */
 static void fake_use(const struct compute_ct_host *host, uint32_t vmid, const struct compute_ct_run *run,
-                     const uint32_t *nets, size_t net_count, struct compute_ct_usage *ret_use)
+                     const uint32_t *, size_t net_count, struct compute_ct_usage *ret_use)
 {
-    (void)nets;
     struct compute_fake guest = compute_fakes_get(host->fakes, vmid);
     uint64_t memory = guest.memory != 0 ? guest.memory : default_memory;
     int64_t uptime = atl_clock_wall_seconds() - (int64_t)run->init_start;
@@ -183,13 +168,9 @@ static void fake_use(const struct compute_ct_host *host, uint32_t vmid, const st
                                          .uptime_s = uptime > 0 ? (uint64_t)uptime : 0};
 }
 
-static enum atl_code fake_interfaces(const struct compute_ct_run *run, struct atl_arena *arena,
-                                     Atoll__Lxc__V1__GetInterfacesReply *reply, struct atl_error *err)
+static enum atl_code fake_interfaces(const struct compute_ct_run *, struct atl_arena *,
+                                     Atoll__Lxc__V1__GetInterfacesReply *, struct atl_error *)
 {
-    (void)run;
-    (void)arena;
-    (void)reply;
-    (void)err;
     return ATL_OK; /* none */
 }
 

@@ -58,15 +58,13 @@ static void use_help(const struct help_op *op)
         check_and_edit(op, help);
 }
 
-static void run_qemu(struct compute_job *job, const struct compute_driver *driver, void *self)
+static void run_qemu(struct compute_job *job, const struct compute_driver *, void *)
 {
     struct help_op *op = (struct help_op *)job;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_tool tool = ATL_QEMU(&arena, op->topic == CPU_HELP ? "-cpu" : "-machine", "help");
     const struct atl_process_options options = {
         .argv = tool.argv, .capture = 1 << 20, .timeout = 20 * ATL_SECOND};
-    (void)driver;
-    (void)self;
     job->code = atl_process_run(&options, &op->output, NULL, &job->error);
 }
 
@@ -159,13 +157,11 @@ static void reply_cpus(const struct compute_hardware *hardware, struct atl_reque
     atl_request_reply(request, &reply.base);
 }
 
-static void reply_flags(const struct compute_hardware *hardware, struct atl_request *request,
-                        const char *help)
+static void reply_flags(const struct compute_hardware *, struct atl_request *request, const char *help)
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Hardware__V1__CpuFlagsReply reply = pb_hardware_cpu_flags_reply();
     size_t capacity = 0;
-    (void)hardware;
     for (const char **name = compute_qemu_cpu_flags(help, arena); *name != NULL; name++) {
         Atoll__Hardware__V1__CpuFlag *flag = pb_hardware_cpu_flag_new(arena);
         pb_hardware_cpu_flag_set_name(flag, *name);
@@ -174,13 +170,11 @@ static void reply_flags(const struct compute_hardware *hardware, struct atl_requ
     atl_request_reply(request, &reply.base);
 }
 
-static void reply_machines(const struct compute_hardware *hardware, struct atl_request *request,
-                           const char *help)
+static void reply_machines(const struct compute_hardware *, struct atl_request *request, const char *help)
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Hardware__V1__MachinesReply reply = pb_hardware_machines_reply();
     size_t capacity = 0;
-    (void)hardware;
     for (const char **name = compute_qemu_machines(help, arena); *name != NULL; name++) {
         Atoll__Hardware__V1__Machine *machine = pb_hardware_machine_new(arena);
         pb_hardware_machine_set_id(machine, *name);
@@ -193,29 +187,25 @@ static void reply_machines(const struct compute_hardware *hardware, struct atl_r
 
 /* `code: true`: lists only the custom models on which the user has a Mapping privilege. */
 static void list_cpus(struct compute_hardware *hardware, struct atl_request *request,
-                      const Atoll__Hardware__V1__ArchRequest *in)
+                      const Atoll__Hardware__V1__ArchRequest *)
 {
-    (void)in;
     read_help(hardware, request, CPU_HELP, reply_cpus);
 }
 
-static void list_flags(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_flags(struct atl_request *request, const ProtobufCMessage *, void *user)
 {
-    (void)input;
     read_help(user, request, CPU_HELP, reply_flags);
 }
 
 static void list_machines(struct compute_hardware *hardware, struct atl_request *request,
-                          const Atoll__Hardware__V1__ArchRequest *in)
+                          const Atoll__Hardware__V1__ArchRequest *)
 {
-    (void)in;
     read_help(hardware, request, MACHINE_HELP, reply_machines);
 }
 
-static void get_migration(struct compute_hardware *hardware, struct atl_request *request,
-                          const Atoll__Hardware__V1__NodeRequest *in)
+static void get_migration(struct compute_hardware *, struct atl_request *request,
+                          const Atoll__Hardware__V1__NodeRequest *)
 {
-    (void)hardware, (void)in;
     Atoll__Hardware__V1__MigrationReply reply = pb_hardware_migration_reply();
     reply.has_dbus_vmstate = true; /* a live migration always takes the open connections along */
     atl_request_reply(request, &reply.base);

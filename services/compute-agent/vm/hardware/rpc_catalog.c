@@ -134,11 +134,9 @@ static void add_result(struct check_op *op, const char *id, const char *severity
     pb_mapping_check_reply_add_entry(&op->reply, &op->arena, NULL, result);
 }
 
-static void run_check(struct compute_job *job, const struct compute_driver *driver, void *self)
+static void run_check(struct compute_job *job, const struct compute_driver *, void *)
 {
     struct check_op *op = (struct check_op *)job;
-    (void)driver;
-    (void)self;
     for (size_t i = 0; i < op->catalog.count; i++) {
         const struct compute_catalog_entry *entry = &op->catalog.entries[i];
         size_t count = op->places[i].count;
@@ -294,9 +292,8 @@ static Atoll__Hardware__V1__CpuModel *build_model(const struct compute_catalog *
 
 /* `code: true`: lists only the models on which the user has a Mapping privilege. */
 static void list_models(struct compute_hardware *hardware, struct atl_request *request,
-                        const Atoll__Hardware__V1__EmptyRequest *in)
+                        const Atoll__Hardware__V1__EmptyRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct compute_catalog catalog = compute_catalog_load(hardware->compute, COMPUTE_CPU_MODELS, arena);
     Atoll__Hardware__V1__CpuModelsReply list = pb_hardware_cpu_models_reply();

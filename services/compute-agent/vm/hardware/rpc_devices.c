@@ -46,10 +46,9 @@ static Atoll__Hardware__V1__PciDevice *read_pci(const char *address, struct atl_
     return device->pci_class != NULL && device->vendor != NULL && device->device != NULL ? device : NULL;
 }
 
-void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request *request,
+void compute_hardware_pci(struct compute_hardware *, struct atl_request *request,
                           const Atoll__Hardware__V1__PciRequest *in)
 {
-    (void)hardware;
     struct atl_arena *arena = atl_request_arena(request);
     const char *hidden = atl_text_lower(atl_arena_strdup(arena, in->pci_class_blacklist ?: "05;06;0b"));
     bool verbose = !in->has_verbose || in->verbose;
@@ -145,10 +144,9 @@ static Atoll__Hardware__V1__UsbDevice *read_usb(const char *name, struct atl_are
     return device;
 }
 
-void compute_hardware_usb(struct compute_hardware *hardware, struct atl_request *request,
-                          const Atoll__Hardware__V1__NodeRequest *in)
+void compute_hardware_usb(struct compute_hardware *, struct atl_request *request,
+                          const Atoll__Hardware__V1__NodeRequest *)
 {
-    (void)hardware, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Hardware__V1__UsbReply reply = pb_hardware_usb_reply();
     size_t capacity = 0;

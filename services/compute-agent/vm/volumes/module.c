@@ -13,9 +13,8 @@ static void module_attach(void)
     compute_vm_hooks.hibernate = compute_vm_hibernate;
 }
 
-static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *)
 {
-    (void)err;
     struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
     compute_vm_snapshots_serve(qemu);
     compute_vm_disks_serve(qemu);

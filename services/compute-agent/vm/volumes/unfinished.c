@@ -167,7 +167,7 @@ static enum compute_finding find_vm_operation(void *self, const struct compute_s
 
 /* After a later task, the notes of a change may name other volumes than they did, so that change stays as it
  * is. */
-static enum compute_finding find_vm_change(ATL_UNUSED void *self, const struct compute_survey *survey,
+static enum compute_finding find_vm_change(void *, const struct compute_survey *survey,
                                            struct compute_repair *ret_repair)
 {
     for (size_t i = 0; survey->kind == &compute_vm_kind && i < survey->task_count; i++) {

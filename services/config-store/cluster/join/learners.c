@@ -18,9 +18,8 @@ struct join_op {
     Atoll__Cluster__V1__Joining *record;
 };
 
-static void on_stored(const struct config_store_result *result, void *user)
+static void on_stored(const struct config_store_result *result, void *)
 {
-    (void)user;
     if (result->code != ATL_OK && result->code != ATL_E_CONFLICT)
         atl_log(ATL_WARNING, "joining-not-stored", "%s", result->error.text);
 }

@@ -215,9 +215,8 @@ void config_handle_admit_associate(struct config_service *config, struct atl_req
 /* --- listing and removal --- */
 
 void config_handle_list_associates(struct config_service *config, struct atl_request *request,
-                                   const Atoll__Cluster__V1__ListAssociatesRequest *in)
+                                   const Atoll__Cluster__V1__ListAssociatesRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_tree *tree = config_store_tree(config->store);
     const struct config_file *file = NULL;

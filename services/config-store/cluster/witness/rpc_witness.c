@@ -109,9 +109,8 @@ struct sync_op { /* lives as long as the request */
     Atoll__Cluster__V1__SyncWitnessReply reply;
 };
 
-static void on_phase_reported(const struct config_store_result *result, void *user)
+static void on_phase_reported(const struct config_store_result *result, void *)
 {
-    (void)user;
     if (result->code == ATL_OK)
         atl_log(ATL_NOTICE, "secrets", "the witness completed a phase of the certificate rotation");
     else if (result->code != ATL_E_CONFLICT) /* the witness reports again */
@@ -247,9 +246,8 @@ static bool is_expected(const struct config_cluster *cluster, struct atl_arena *
 }
 
 void config_handle_get_qdevice(struct config_service *config, struct atl_request *request,
-                               const Atoll__Cluster__V1__GetQdeviceRequest *in)
+                               const Atoll__Cluster__V1__GetQdeviceRequest *)
 {
-    (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_membership *now = config_cluster_membership(config->cluster);
     struct show_op *show_op = atl_arena_new(arena, struct show_op);
@@ -404,10 +402,9 @@ static void start_removal(struct removal *removal)
 }
 
 enum atl_code config_handle_remove_witness(struct config_service *config, struct atl_request *request,
-                                           const Atoll__Cluster__V1__RemoveWitnessRequest *in,
+                                           const Atoll__Cluster__V1__RemoveWitnessRequest *,
                                            struct atl_error *err)
 {
-    (void)in;
     struct config_cluster *cluster = config->cluster;
     struct atl_arena *arena = atl_request_arena(request);
     if (config_cluster_membership(cluster) == NULL ||

@@ -357,9 +357,8 @@ static enum atl_code run_round(struct serve_op *serve_op, struct atl_error *err)
 
 static volatile sig_atomic_t ended;
 
-static void on_signal(int number)
+static void on_signal(int)
 {
-    (void)number;
     ended = 1;
 }
 

@@ -40,7 +40,7 @@ bool config_guest_lacks_identity(const struct config_file *file)
            atl_text_decode(file->bytes, file->size, &arena, NULL) != NULL;
 }
 
-static bool is_never_taken(ATL_UNUSED const char *identity, ATL_UNUSED void *user)
+static bool is_never_taken(const char *, void *)
 {
     return false;
 }

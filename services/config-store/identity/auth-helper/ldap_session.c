@@ -17,18 +17,15 @@ enum { STEP_TIMEOUT_S = 5, PAGE_ENTRIES = 500, ENTRIES_MAX = 200000 };
 static volatile sig_atomic_t socket_fd = -1;
 static volatile sig_atomic_t has_timed_out;
 
-static void on_alarm(int signal)
+static void on_alarm(int)
 {
-    (void)signal;
     has_timed_out = 1;
     (void)shutdown(socket_fd, SHUT_RDWR);
 }
 
-static int on_connected(LDAP *handle, Sockbuf *buffer, LDAPURLDesc *url, struct sockaddr *address,
-                        struct ldap_conncb *callbacks)
+static int on_connected(LDAP *, Sockbuf *buffer, LDAPURLDesc *, struct sockaddr *, struct ldap_conncb *)
 {
     int fd = -1;
-    (void)handle, (void)url, (void)address, (void)callbacks;
     (void)ber_sockbuf_ctrl(buffer, LBER_SB_OPT_GET_FD, &fd);
     socket_fd = fd;
     has_timed_out = 0;
@@ -36,9 +33,8 @@ static int on_connected(LDAP *handle, Sockbuf *buffer, LDAPURLDesc *url, struct 
     return 0;
 }
 
-static void on_closed(LDAP *handle, Sockbuf *buffer, struct ldap_conncb *callbacks)
+static void on_closed(LDAP *, Sockbuf *, struct ldap_conncb *)
 {
-    (void)handle, (void)buffer, (void)callbacks;
     socket_fd = -1;
 }
 

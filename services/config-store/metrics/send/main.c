@@ -90,7 +90,7 @@ static enum atl_code send_plain(const struct job *job, struct atl_error *err)
 }
 
 /* The body of the answer is never shown, because the server could be any service that the node can reach. */
-static enum atl_code keep_answer(const void *bytes, size_t size, void *user, ATL_UNUSED struct atl_error *err)
+static enum atl_code keep_answer(const void *bytes, size_t size, void *user, struct atl_error *)
 {
     struct atl_buf *answer = user;
     if (answer->length + size <= ANSWER_MAX_BYTES)

@@ -315,9 +315,8 @@ static bool on_key(const Etcd__KeyValue *kv, void *user)
     return true;
 }
 
-static void on_listed(enum atl_code code, const struct atl_error *error, int64_t revision, void *user)
+static void on_listed(enum atl_code code, const struct atl_error *error, int64_t, void *user)
 {
-    (void)revision;
     struct verify *verify = user;
     verify->done = true;
     verify->code = code;

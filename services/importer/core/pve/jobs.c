@@ -23,10 +23,8 @@ static const char *adapt_rule(struct importer_import *import, struct config_entr
  * Leaves out every fence device. It would switch off a host of the source, and report a node of this cluster
  * as fenced.
  */
-static const char *refuse_device(struct importer_import *import, struct config_entry *entry)
+static const char *refuse_device(struct importer_import *, struct config_entry *)
 {
-    (void)import;
-    (void)entry;
     return "a fence device belongs to one machine; add it again if that machine is a node here";
 }
 

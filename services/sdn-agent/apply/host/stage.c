@@ -102,11 +102,9 @@ enum atl_code sdn_verb_stage_interface(struct sdn_call *call, const ProtobufCMes
     return write_staged(call, live->text, text, err);
 }
 
-enum atl_code sdn_verb_revert_staged(struct sdn_call *call, const ProtobufCMessage *input,
-                                     struct atl_error *err)
+enum atl_code sdn_verb_revert_staged(struct sdn_call *call, const ProtobufCMessage *, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int lock = -1;
-    (void)input;
     ATL_TRY(sdn_call_lock(call, SDN_HOST_LOCK, LOCK_TIMEOUT, &lock, err));
     return sdn_stage_discard(call, err);
 }
@@ -128,15 +126,13 @@ static void show_manager(const struct sdn_call *call, const struct sdn_state *st
     pb_network_change_status_set_manager(status, manager);
 }
 
-enum atl_code sdn_verb_show_change(struct sdn_call *call, const ProtobufCMessage *input,
-                                   struct atl_error *err)
+enum atl_code sdn_verb_show_change(struct sdn_call *call, const ProtobufCMessage *, struct atl_error *err)
 {
     Atoll__Network__V1__ChangeStatus *status = sdn_status_read(call);
     const char *path = sdn_host_find_staged(call->interfaces, call->arena);
     struct sdn_host_config *live = NULL;
     struct sdn_host_config *staged = NULL;
     struct sdn_state *state = NULL;
-    (void)input;
     ATL_TRY(sdn_probe_state(call->arena, &state, err));
     ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
     ATL_TRY(sdn_host_load(path ?: call->interfaces, call->arena, &staged, err));

@@ -102,9 +102,8 @@ static enum atl_code write_file(const void *bytes, size_t size, void *user, stru
     return ATL_OK;
 }
 
-static enum atl_code empty_file(void *user, struct atl_error *err)
+static enum atl_code empty_file(void *, struct atl_error *err)
 {
-    (void)user;
     if (ftruncate(STORAGE_FETCH_OUTPUT_FD, 0) != 0 || lseek(STORAGE_FETCH_OUTPUT_FD, 0, SEEK_SET) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write to the storage: %s", strerror(errno));
     return ATL_OK;
