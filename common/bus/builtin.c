@@ -7,7 +7,7 @@
 
 static void handle_ping(struct atl_bus *bus, struct atl_request *request, const Atoll__Bus__V1__PingRequest *)
 {
-    Atoll__Bus__V1__PingReply reply = pb_bus_ping_reply();
+    auto reply = pb_bus_ping_reply();
     reply.service = bus->service;
     reply.node = bus->node;
     reply.version = bus->version;

@@ -246,7 +246,7 @@ static void pack_record(const struct atl_directory_node *node, uint8_t packed[AT
                         size_t *ret_size)
 {
     struct atl_directory_node own = *node; /* protobuf-c has no const texts */
-    Atoll__Store__V1__DirectoryNode record = pb_store_directory_node();
+    auto record = pb_store_directory_node();
     Atoll__Store__V1__ServiceKey keys[ATL_DIRECTORY_KEYS];
     Atoll__Store__V1__ServiceKey *pointers[ATL_DIRECTORY_KEYS];
     record.address = own.address;

@@ -131,7 +131,7 @@ void atl_bus_publish(struct atl_bus *bus, const char *topic, const ProtobufCMess
     atl_assert(strcmp(topic, "beat") != 0);
     struct kind *kind = kind_of(publisher, topic);
     uint64_t *object = object_of(publisher, topic);
-    Atoll__Bus__V1__Event event = pb_bus_event();
+    auto event = pb_bus_event();
     event.publisher = publisher->name;
     pb_bus_event_set_epoch(&event, bus->epoch);
     pb_bus_event_set_sequence(&event, ++publisher->sequence);
@@ -158,7 +158,7 @@ void atl_bus_publish(struct atl_bus *bus, const char *topic, const ProtobufCMess
 static void send_heartbeat(void *user)
 {
     struct bus_publisher *publisher = user;
-    Atoll__Bus__V1__Heartbeat message = pb_bus_heartbeat();
+    auto message = pb_bus_heartbeat();
     Atoll__Bus__V1__Heartbeat__Last last[KINDS_MAX];
     Atoll__Bus__V1__Heartbeat__Last *pointers[KINDS_MAX];
     for (size_t i = 0; i < publisher->kind_count; i++) {
@@ -182,7 +182,7 @@ void atl_bus_replay(struct atl_request *request, const ProtobufCMessage *input, 
     const Atoll__Bus__V1__ReplayRequest *params = (const void *)input;
     struct atl_bus *bus = user;
     struct bus_publisher *publisher = bus->publisher;
-    Atoll__Bus__V1__ReplayReply reply = pb_bus_replay_reply();
+    auto reply = pb_bus_replay_reply();
     pb_bus_replay_reply_set_epoch(&reply, bus->epoch);
     pb_bus_replay_reply_set_sequence(&reply, publisher->sequence);
     uint64_t oldest =

@@ -51,7 +51,7 @@ static void reply_init(atl_bus_header *reply, const atl_bus_header *request, enu
 static void set_warnings(const struct atl_request *request, atl_bus_header *reply)
 {
     for (size_t i = 0; i < request->coded.count; i++) {
-        Atoll__Bus__V1__CodedText *coded = pb_bus_coded_text_new(request->arena);
+        auto coded = pb_bus_coded_text_new(request->arena);
         pb_bus_coded_text_set_text(coded, request->coded.items[i].text);
         pb_bus_coded_text_set_coding(coded, request->coded.items[i].coding);
         pb_bus_header_add_coded(reply, request->arena, NULL, coded);

@@ -262,7 +262,7 @@ static void request_replay(struct bus_subscriber *subscriber, const char *kind, 
         return;
     if (subscriber->sync == SYNC_LIVE)
         subscriber->sync = SYNC_GAP;
-    Atoll__Bus__V1__ReplayRequest request = pb_bus_replay_request();
+    auto request = pb_bus_replay_request();
     pb_bus_replay_request_set_epoch(&request, subscriber->epoch);
     pb_bus_replay_request_set_after(&request, after);
     pb_bus_replay_request_set_prefix(&request, kind);

@@ -39,7 +39,7 @@ static enum atl_code read_status(const struct atl_client *client, const char *up
 {
     struct atl_upid parts;
     ATL_TRY(atl_upid_from_text(upid, &parts, err));
-    Atoll__Task__V1__GetStatusRequest request = pb_task_get_status_request();
+    auto request = pb_task_get_status_request();
     pb_task_get_status_request_set_node(&request, parts.node);
     pb_task_get_status_request_set_upid(&request, upid);
     if (is_held)
@@ -75,7 +75,7 @@ static enum atl_code stop_task(const struct atl_client *client, const char *upid
 {
     struct atl_upid parts;
     ATL_TRY(atl_upid_from_text(upid, &parts, err));
-    Atoll__Task__V1__StopRequest request = pb_task_stop_request();
+    auto request = pb_task_stop_request();
     pb_task_stop_request_set_node(&request, parts.node);
     pb_task_stop_request_set_upid(&request, upid);
     return ATL_CALL(client, task_v1_Tasks_Stop, &request, NULL, err);

@@ -133,7 +133,7 @@ enum atl_code atl_guest_read_status(const struct atl_client *client, struct atl_
 
 static Atoll__Qemu__V1__Config *write_vm(const struct atl_guest_settings *settings, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__Config *vm = pb_qemu_config_new(arena);
+    auto vm = pb_qemu_config_new(arena);
     if (settings->has_onboot)
         pb_qemu_config_set_onboot(vm, settings->onboot);
     if (settings->has_protection)
@@ -149,12 +149,12 @@ static Atoll__Qemu__V1__Config *write_vm(const struct atl_guest_settings *settin
     pb_qemu_config_set_sshkeys(vm, settings->vm_sshkeys);
     pb_qemu_config_set_ciproxy(vm, settings->vm_new_ciproxy);
     if (settings->vm_net0 != NULL) {
-        Atoll__Qemu__V1__NetSlot *slot = pb_qemu_net_slot_new(arena);
+        auto slot = pb_qemu_net_slot_new(arena);
         pb_qemu_net_slot_set_value(slot, settings->vm_net0);
         pb_qemu_config_add_net(vm, arena, NULL, slot);
     }
     if (settings->vm_ipconfig0 != NULL) {
-        Atoll__Qemu__V1__IpconfigSlot *slot = pb_qemu_ipconfig_slot_new(arena);
+        auto slot = pb_qemu_ipconfig_slot_new(arena);
         pb_qemu_ipconfig_slot_set_value(slot, settings->vm_ipconfig0);
         pb_qemu_config_add_ipconfig(vm, arena, NULL, slot);
     }
@@ -164,7 +164,7 @@ static Atoll__Qemu__V1__Config *write_vm(const struct atl_guest_settings *settin
 static Atoll__Lxc__V1__Config *write_container(const struct atl_guest_settings *settings,
                                                struct atl_arena *arena)
 {
-    Atoll__Lxc__V1__Config *ct = pb_lxc_config_new(arena);
+    auto ct = pb_lxc_config_new(arena);
     if (settings->has_onboot)
         pb_lxc_config_set_onboot(ct, settings->onboot);
     if (settings->has_protection)
@@ -176,7 +176,7 @@ static Atoll__Lxc__V1__Config *write_container(const struct atl_guest_settings *
     pb_lxc_config_set_tags(ct, settings->tags);
     pb_lxc_config_set_description(ct, settings->new_description);
     if (settings->ct_net0 != NULL) {
-        Atoll__Lxc__V1__NetSlot *slot = pb_lxc_net_slot_new(arena);
+        auto slot = pb_lxc_net_slot_new(arena);
         pb_lxc_net_slot_set_value(slot, settings->ct_net0);
         pb_lxc_config_add_net(ct, arena, NULL, slot);
     }

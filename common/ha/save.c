@@ -39,7 +39,7 @@ void atl_ha_save(struct atl_ha_saver *saver, const Atoll__Ha__V1__ManagerView *m
     struct timespec now = {0};
     if (!decided && saver->last != 0 && atl_clock_boot() - saver->last < LAST_EVERY)
         return;
-    Atoll__Ha__V1__Saved saved = pb_ha_saved();
+    auto saved = pb_ha_saved();
     (void)clock_gettime(CLOCK_REALTIME, &now);
     pb_ha_saved_set_manager(&saved, manager);
     pb_ha_saved_set_lrm(&saved, lrm);

@@ -24,7 +24,7 @@ Atoll__Ha__V1__Settings *atl_ha_settings(const char *text, struct atl_arena *are
     const Atoll__Cluster__V1__Datacenter *options = read_options(text, arena);
     const Atoll__Ha__V1__HaOptions *ha = options->ha;
     const Atoll__Ha__V1__CrsOptions *crs = options->crs;
-    Atoll__Ha__V1__Settings *settings = pb_ha_settings_new(arena);
+    auto settings = pb_ha_settings_new(arena);
     pb_ha_settings_set_tick_ms(settings, ha != NULL && ha->has_tick ? ha->tick : ATL_HA_TICK_MS);
     settings->shutdown_policy = atl_arena_strdup(
         arena, ha != NULL && ha->shutdown_policy != NULL ? ha->shutdown_policy : "conditional");

@@ -10,7 +10,7 @@ struct atl_ha_txn atl_ha_txn_begin(struct atl_arena *arena)
 void atl_ha_txn_compare(struct atl_ha_txn *txn, const char *path, const Atoll__Bus__V1__Revision *revision)
 {
     Atoll__Store__V1__TxnRequest *request = txn->request;
-    Atoll__Store__V1__Compare *compare = pb_store_compare_new(txn->arena);
+    auto compare = pb_store_compare_new(txn->arena);
     compare->path = atl_arena_strdup(txn->arena, path);
     if (revision == NULL) {
         pb_store_compare_set_absent(compare, true);
@@ -24,7 +24,7 @@ void atl_ha_txn_compare(struct atl_ha_txn *txn, const char *path, const Atoll__B
 static Atoll__Store__V1__Operation *add_operation(struct atl_ha_txn *txn, const char *kind, const char *path)
 {
     Atoll__Store__V1__TxnRequest *request = txn->request;
-    Atoll__Store__V1__Operation *operation = pb_store_operation_new(txn->arena);
+    auto operation = pb_store_operation_new(txn->arena);
     operation->kind = atl_arena_strdup(txn->arena, kind);
     operation->path = atl_arena_strdup(txn->arena, path);
     pb_store_txn_request_add_operation(request, txn->arena, &txn->operations, operation);

@@ -14,7 +14,7 @@ static const struct atl_call_options any_node = {.node = ATL_ANY_NODE};
 static Atoll__Notification__V1__Message to_message(struct atl_bus *bus,
                                                    const struct atl_notification *notification)
 {
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     pb_notification_message_set_id(&message, notification->id);
     pb_notification_message_set_type(&message, notification->type);
     pb_notification_message_set_severity(&message, notification->is_error ? "error" : "info");

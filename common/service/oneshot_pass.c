@@ -32,7 +32,7 @@ enum atl_code atl_oneshot_pass(struct atl_oneshot *call, const struct atl_onesho
     struct atl_bus *bus = NULL;
     ATL_TRY(atl_oneshot_bus(call, &bus, err));
 
-    Atoll__Store__V1__WorkerCall request = pb_store_worker_call();
+    auto request = pb_store_worker_call();
     request.input = atl_pack(passed->input, arena);
     pb_store_worker_call_set_method(&request, rpc->name);
     pb_store_worker_call_set_user(&request, passed->user);

@@ -117,7 +117,7 @@ static struct atl_file copy_file(const Atoll__Store__V1__File *file, struct atl_
 enum atl_code atl_oneshot_list(struct atl_oneshot *call, const char *prefix, struct atl_file **ret_files,
                                size_t *ret_count, struct atl_error *err)
 {
-    Atoll__Store__V1__ListRequest request = pb_store_list_request();
+    auto request = pb_store_list_request();
     struct atl_file *files = NULL;
     size_t count = 0;
     size_t capacity = 0;

@@ -124,7 +124,7 @@ static enum atl_code send_job(const char *run_dir, Atoll__Storage__V1__WorkerReq
 enum atl_code atl_worker_send_ceph(const char *run_dir, Atoll__Ceph__V1__Job *job, struct atl_arena *arena,
                                    Atoll__Ceph__V1__Report **ret_report, struct atl_error *err)
 {
-    Atoll__Storage__V1__WorkerRequest request = pb_storage_worker_request();
+    auto request = pb_storage_worker_request();
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     request.ceph = job;
     const enum atl_code code = send_job(run_dir, &request, arena, &reply, err);
@@ -135,7 +135,7 @@ enum atl_code atl_worker_send_ceph(const char *run_dir, Atoll__Ceph__V1__Job *jo
 enum atl_code atl_worker_send_disks(const char *run_dir, Atoll__Disk__V1__Job *job, struct atl_arena *arena,
                                     Atoll__Disk__V1__Report **ret_report, struct atl_error *err)
 {
-    Atoll__Storage__V1__WorkerRequest request = pb_storage_worker_request();
+    auto request = pb_storage_worker_request();
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     request.disks = job;
     const enum atl_code code = send_job(run_dir, &request, arena, &reply, err);

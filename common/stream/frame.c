@@ -56,7 +56,7 @@ enum atl_stream_frame_state atl_stream_frame_unpack(const uint8_t *bytes, size_t
 Atoll__Bus__V1__StreamOffer *atl_stream_offer_pack(const struct atl_stream_offer *offer,
                                                    struct atl_arena *arena)
 {
-    Atoll__Bus__V1__StreamOffer *message = pb_bus_stream_offer_new(arena);
+    auto message = pb_bus_stream_offer_new(arena);
     message->address = atl_arena_strdup(arena, offer->address);
     message->port = offer->port;
     message->fingerprint.data = atl_arena_copy(arena, offer->fingerprint, sizeof offer->fingerprint);

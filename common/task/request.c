@@ -43,7 +43,7 @@ enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *re
 
 void atl_task_answer(struct atl_request *request, const char *upid)
 {
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    auto reply = pb_task_task_ref();
     pb_task_task_ref_set_upid(&reply, upid);
     atl_request_reply(request, &reply.base);
 }

@@ -454,7 +454,7 @@ static int run_preview(struct atl_task *task, const struct atl_task_type *type)
     task->preview = NULL;
     close_calls(task);
 
-    Atoll__Bus__V1__OneshotAnswer answer = pb_bus_oneshot_answer();
+    auto answer = pb_bus_oneshot_answer();
     pb_bus_oneshot_answer_set_code(&answer, code);
     answer.field = error.field;
     answer.text = error.text;

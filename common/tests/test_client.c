@@ -69,7 +69,7 @@ static enum atl_code call_node(const struct atl_client *client, const struct atl
         return atl_fail(err, world.refusal, "wait", "unknown");
 
     world.now += request->wait * ATL_SECOND;
-    Atoll__Task__V1__GetStatusReply *reply = pb_task_get_status_reply_new(client->arena);
+    auto reply = pb_task_get_status_reply_new(client->arena);
     pb_task_get_status_reply_set_status(reply, world.now >= world.ends ? "stopped" : "running");
     pb_task_get_status_reply_set_exitstatus(reply, world.now >= world.ends ? world.result : NULL);
     pb_task_get_status_reply_set_progress(reply, 0.5);

@@ -19,7 +19,7 @@ static void a_request_becomes_a_path_and_a_form(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_rpc *rpc = &atl_rpc_qemu_v1_Qemu_GetConfig;
-    Atoll__Qemu__V1__GetConfigRequest input = pb_qemu_get_config_request();
+    auto input = pb_qemu_get_config_request();
     struct atl_remote_request request;
     struct atl_error error = {0};
     pb_qemu_get_config_request_set_node(&input, "a b");

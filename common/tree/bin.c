@@ -30,7 +30,7 @@ enum atl_code atl_bin_list_wait(struct atl_bus *bus, struct atl_arena *arena, st
                                 struct atl_error *err)
 {
     struct bin_reader reader = {.arena = arena};
-    Atoll__Store__V1__ListRequest request = pb_store_list_request();
+    auto request = pb_store_list_request();
     const char *const prefix = ATL_BIN_FOLDER;
     pb_store_list_request_set_prefix(&request, &prefix, 1);
     for (bool has_more = true; has_more;) {

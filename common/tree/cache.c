@@ -335,7 +335,7 @@ static void on_list(const struct atl_reply *reply, void *user)
 
 static void list_more(struct atl_tree_cache *tree_cache)
 {
-    Atoll__Store__V1__ListRequest request = pb_store_list_request();
+    auto request = pb_store_list_request();
     request.n_prefix = tree_cache->prefix_count;
     request.prefix = tree_cache->prefixes;
     request.after = tree_cache->after;
@@ -367,7 +367,7 @@ static void on_watch(const struct atl_reply *reply, void *user)
 static void watch_more(struct atl_tree_cache *tree_cache)
 {
     Atoll__Bus__V1__Revision from = atl_revision_to_message(tree_cache->revision);
-    Atoll__Store__V1__WatchRequest request = pb_store_watch_request();
+    auto request = pb_store_watch_request();
     request.from = &from;
     request.n_prefix = tree_cache->prefix_count;
     request.prefix = tree_cache->prefixes;

@@ -54,7 +54,7 @@ static void announce_key(struct atl_follower *follower)
     }
     if (!follower->complete || follower->call != NULL || follower->retry != NULL)
         return;
-    Atoll__Store__V1__AnnounceRequest request = pb_store_announce_request();
+    auto request = pb_store_announce_request();
     pb_store_announce_request_set_public_key(&request, own, ATL_BUS_KEY_SIZE);
     pb_store_announce_request_set_protocol_minor(&request, ATL_PROTOCOL_MINOR);
     follower->call = atl_bus_call(follower->bus, &atl_rpc_store_v1_Directory_Announce, &request.base, NULL,

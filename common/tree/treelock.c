@@ -101,7 +101,7 @@ static void try_acquire(void *user)
         remaining = 0;
     if (remaining > WAIT_SLICE)
         remaining = WAIT_SLICE;
-    Atoll__Store__V1__LockRequest request = pb_store_lock_request();
+    auto request = pb_store_lock_request();
     request.name = acquire_op->lock->name;
     request.owner = acquire_op->lock->owner;
     request.ttl_ms = acquire_op->lock->ttl_ms;
@@ -165,7 +165,7 @@ enum atl_code atl_treelock_wait_as(struct atl_bus *bus, const char *name, const 
 enum atl_code atl_treelock_renew_wait(struct atl_bus *bus, struct atl_treelock *lock, struct atl_error *err)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
-    Atoll__Store__V1__LockRequest request = pb_store_lock_request();
+    auto request = pb_store_lock_request();
     request.name = lock->name;
     request.owner = lock->owner;
     request.ttl_ms = lock->ttl_ms;

@@ -31,7 +31,7 @@ void atl_txn_done(struct atl_txn *txn)
 
 static Atoll__Store__V1__Compare *add_compare(struct atl_txn *txn, const char *path)
 {
-    Atoll__Store__V1__Compare *compare = pb_store_compare_new(&txn->arena);
+    auto compare = pb_store_compare_new(&txn->arena);
     compare->path = atl_arena_strdup(&txn->arena, path);
     if (txn->request.n_compare == ATL_TXN_COMPARES)
         txn->overflow = true;
@@ -42,7 +42,7 @@ static Atoll__Store__V1__Compare *add_compare(struct atl_txn *txn, const char *p
 
 static Atoll__Store__V1__Operation *add_operation(struct atl_txn *txn, const char *kind, const char *path)
 {
-    Atoll__Store__V1__Operation *operation = pb_store_operation_new(&txn->arena);
+    auto operation = pb_store_operation_new(&txn->arena);
     operation->kind = atl_arena_strdup(&txn->arena, kind);
     operation->path = atl_arena_strdup(&txn->arena, path);
     if (txn->request.n_operation == ATL_TXN_OPERATIONS)
@@ -268,7 +268,7 @@ enum atl_code atl_txn_send_wait_as(struct atl_bus *bus, struct atl_txn_author au
 enum atl_code atl_store_get_wait(struct atl_bus *bus, const char *path, struct atl_arena *arena,
                                  struct atl_file *ret_file, struct atl_error *err)
 {
-    Atoll__Store__V1__GetRequest request = pb_store_get_request();
+    auto request = pb_store_get_request();
     request.path = atl_arena_strdup(arena, path);
     const ProtobufCMessage *output = NULL;
     ATL_TRY(atl_bus_call_wait(bus, &atl_rpc_store_v1_Store_Get, &request.base, NULL, arena, &output, err));

@@ -81,7 +81,7 @@ static void on_authenticated(struct gateway_call *call, const struct atl_reply *
 
 static void request_assertion(struct gateway_call *call)
 {
-    Atoll__Store__V1__AuthenticateRequest input = pb_store_authenticate_request();
+    auto input = pb_store_authenticate_request();
     if (call->credential.kind == GATEWAY_TOKEN)
         pb_store_authenticate_request_set_token(&input, call->credential.value);
     else

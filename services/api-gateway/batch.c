@@ -20,7 +20,7 @@ static void on_result(struct gateway_call *call, const struct atl_reply *reply)
     struct atl_arena *arena = &call->request->arena;
     struct gateway_batch *batch = call->batch;
     const struct gateway_command *command = &batch->commands.items[batch->reply.n_entry];
-    Atoll__Node__V1__ExecuteResult *result = pb_node_execute_result_new(arena);
+    auto result = pb_node_execute_result_new(arena);
     const int exception = gateway_status_exception(command->match.rpc->name, &reply->error, reply->errors);
     pb_node_execute_result_set_status(result,
                                       exception ?: gateway_status_of(reply->code, GATEWAY_FROM_SERVICE));

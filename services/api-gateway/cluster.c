@@ -72,7 +72,7 @@ static void on_announced(const struct atl_reply *reply, void *user)
 /* Announces this gateway's key if the node's record lacks it. Returns false if no call was needed. */
 static bool announce_key(struct gateway_cluster *cluster)
 {
-    Atoll__Store__V1__AnnounceRequest request = pb_store_announce_request();
+    auto request = pb_store_announce_request();
     uint8_t key[ATL_BUS_KEY_SIZE];
     if (!cluster->joined || cluster->associate) /* an associate's key is stored at its admission */
         return false;
@@ -104,7 +104,7 @@ static void on_directory(const struct atl_reply *reply, void *user)
 static void poll_directory(void *user)
 {
     struct gateway_cluster *cluster = user;
-    Atoll__Store__V1__LookRequest request = pb_store_look_request();
+    auto request = pb_store_look_request();
     const struct atl_call_options options = {.node = cluster->associate ? ATL_ANY_NODE : NULL};
     cluster->again = NULL; /* it frees itself */
     cluster->call = atl_bus_call(cluster->bus, &atl_rpc_store_v1_Directory_Look, &request.base, &options,

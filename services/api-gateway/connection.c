@@ -43,7 +43,7 @@ void gateway_connection_report(void *self, const char *client)
     ATL_FREE_AT_EXIT char *path = atl_format("%s/" ATL_NETWORK_AWAITED_PATH, gateway->options.run_dir);
     if (atl_fs_read_text(path, awaited, sizeof awaited, NULL, NULL) != ATL_OK || strcmp(awaited, client) != 0)
         return;
-    Atoll__Network__V1__Connection connection = pb_network_connection();
+    auto connection = pb_network_connection();
     connection.client_address = awaited;
     gateway->connection_report = atl_bus_call(gateway->options.bus, &atl_rpc_network_v1_Network_Connected,
                                               &connection.base, NULL, on_reported, gateway);

@@ -239,7 +239,7 @@ bool gateway_console_check_handshake(struct gateway_call *call)
 
 static void attach_tunnel(struct gateway_call *call)
 {
-    Atoll__Remote__V1__SocketRequest input = pb_remote_socket_request();
+    auto input = pb_remote_socket_request();
     pb_remote_socket_request_set_node(&input, call->node ?: call->gateway->options.node);
     input.vmid = (uint32_t)strtoul(gateway_params_find(&call->params, "vmid"), NULL, 10);
     pb_remote_socket_request_set_socket(&input, gateway_params_find(&call->params, "socket"));
@@ -258,7 +258,7 @@ bool gateway_console_upgrade(struct gateway_call *call)
         attach_tunnel(call);
         return true;
     }
-    Atoll__Console__V1__AttachRequest input = pb_console_attach_request();
+    auto input = pb_console_attach_request();
     pb_console_attach_request_set_node(&input, call->node ?: call->gateway->options.node);
     pb_console_attach_request_set_vncticket(&input, gateway_params_find(&call->params, "vncticket"));
     gateway_call(call, &atl_rpc_console_v1_Consoles_Attach, &input.base, on_offer);

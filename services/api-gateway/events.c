@@ -147,7 +147,7 @@ static void on_authenticated(const struct atl_reply *reply, void *user)
 static void authenticate_stream(struct gateway_event_stream *stream)
 {
     const struct gateway_call *call = stream->call;
-    Atoll__Store__V1__AuthenticateRequest input = pb_store_authenticate_request();
+    auto input = pb_store_authenticate_request();
     if (call->credential.kind == GATEWAY_TOKEN)
         pb_store_authenticate_request_set_token(&input, call->credential.value);
     else

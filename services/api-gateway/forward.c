@@ -133,7 +133,7 @@ static void write_form(const struct gateway_call *call, struct atl_buf *out)
 void gateway_forward(struct gateway_call *call)
 {
     const struct atl_http_head *head = &call->request->head;
-    Atoll__Site__V1__Call input = pb_site_call();
+    auto input = pb_site_call();
     pb_site_call_set_is_websocket(&input, gateway_console_is_wanted(call));
     if (input.is_websocket && !gateway_console_check_handshake(call))
         return;

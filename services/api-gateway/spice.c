@@ -145,7 +145,7 @@ static void on_head(void *user, unsigned int)
     }
     remove_bytes(head, (size_t)size);
     atl_watch_free(ATL_STEAL(tunnel->ends[0].watch));
-    Atoll__Console__V1__TunnelRequest input = pb_console_tunnel_request();
+    auto input = pb_console_tunnel_request();
     input.ticket = ticket;
     tunnel->call = atl_bus_call(options->bus, &atl_rpc_console_v1_Consoles_Tunnel, &input.base,
                                 &(struct atl_call_options){.node = is_own ? NULL : node}, on_offer, tunnel);

@@ -65,7 +65,7 @@ static void on_cancelled(const struct atl_reply *reply, void *)
 
 static void cancel_upload(struct gateway *gateway, const char *node, char *handle)
 {
-    Atoll__Storage__V1__UploadCancelRequest input = pb_storage_upload_cancel_request();
+    auto input = pb_storage_upload_cancel_request();
     input.handle = handle;
     (void)atl_bus_call(gateway->options.bus, &atl_rpc_storage_v1_UploadStream_Cancel, &input.base,
                        &(struct atl_call_options){.node = node}, on_cancelled, NULL);
@@ -320,7 +320,7 @@ static void request_offer(struct gateway_call *call)
         gateway_fail_text(call, 501, "uploads are supported only for storages");
         return;
     }
-    Atoll__Storage__V1__UploadOpenRequest input = pb_storage_upload_open_request();
+    auto input = pb_storage_upload_open_request();
     input.node = atl_arena_strdup(arena, call->node ?: call->gateway->options.node);
     input.storage = atl_arena_strdup(arena, storage);
     input.has_max_size = call->request->head.content_length >= 0;

@@ -94,7 +94,7 @@ enum atl_code ceph_may_edit_storages(const struct ceph_client *ceph, struct atl_
 static Atoll__Ceph__V1__Job *new_job(const struct ceph_client *ceph, enum atl_ceph_action action,
                                      struct atl_arena *arena)
 {
-    Atoll__Ceph__V1__Job *job = pb_ceph_job_new(arena);
+    auto job = pb_ceph_job_new(arena);
     pb_ceph_job_set_action(job, atl_ceph_action_to_text(action));
     job->login = atl_arena_copy(arena, &ceph->login, sizeof ceph->login);
     if (atl_ceph_action_writes_files(action))

@@ -108,7 +108,7 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
                               const Atoll__Node__V1__DoctorReply **ret_reply, struct atl_error *err)
 {
     const struct atl_rpc *rpc = &atl_rpc_node_v1_Doctor_Check;
-    Atoll__Bus__V1__OneshotCall call = pb_bus_oneshot_call();
+    auto call = pb_bus_oneshot_call();
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     cli_find_folders(args);
     if (cli_is_remote(args))

@@ -53,7 +53,7 @@ static void local_close(void *self)
 
 static enum atl_code get_assertion(struct local *local, struct atl_error *err)
 {
-    Atoll__Store__V1__LocalAssertionRequest request = pb_store_local_assertion_request();
+    auto request = pb_store_local_assertion_request();
     const ProtobufCMessage *output = NULL;
     struct atl_call_options options = {.deadline = 10 * ATL_SECOND};
     enum atl_code code = atl_bus_call_wait(local->bus, &atl_rpc_store_v1_Identity_LocalAssertion,
@@ -286,7 +286,7 @@ static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,
 static enum atl_code send_file(struct local *local, const struct atl_param *params, size_t count,
                                const struct cli_file *file, const char **ret_handle, struct atl_error *err)
 {
-    Atoll__Storage__V1__UploadOpenRequest request = pb_storage_upload_open_request();
+    auto request = pb_storage_upload_open_request();
     const ProtobufCMessage *output = NULL;
     const struct atl_rpc *rpc = &atl_rpc_storage_v1_UploadStream_Open;
     struct route route;
@@ -338,7 +338,7 @@ static enum atl_code local_attach(void *self, const struct cli_session *session,
                                   struct cli_channel *ret_channel, struct atl_error *err)
 {
     struct local *local = self;
-    Atoll__Console__V1__AttachRequest request = pb_console_attach_request();
+    auto request = pb_console_attach_request();
     const ProtobufCMessage *output = NULL;
     struct route route;
     enum atl_code code = find_route(local, session->rpc, session->params, session->count, &route, err);

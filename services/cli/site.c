@@ -33,7 +33,7 @@ static Atoll__Site__V1__Call *make_call(const struct site_transport *self, const
     ATL_BUF_AT_EXIT struct atl_buf form = {0};
     atl_form_encode(sent, count, &form);
 
-    Atoll__Site__V1__Call *call = pb_site_call_new(arena);
+    auto call = pb_site_call_new(arena);
     pb_site_call_set_site(call, self->site);
     pb_site_call_set_verb(call, verbs[rpc->verb]);
     pb_site_call_set_method(call, rpc->name);
@@ -153,7 +153,7 @@ static enum atl_code call_site(void *self, const struct atl_rpc *rpc, const stru
     if (answer->offer == NULL)
         return read_site_answer(answer, ret_json, errors, err);
 
-    Atoll__Backup__V1__FileDownloadReply download = pb_backup_file_download_reply();
+    auto download = pb_backup_file_download_reply();
     download.offer = answer->offer;
     return cli_download_copy(&download.base, err);
 }

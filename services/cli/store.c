@@ -209,7 +209,7 @@ static enum atl_code edit_file(const struct cli_args *args, const Atoll__Store__
 {
     const Atoll__Store__V1__File *file = NULL;
     ATL_TRY(fetch_file(args, &params->base, arena, &file, err));
-    Atoll__Store__V1__Compare unchanged = pb_store_compare();
+    auto unchanged = pb_store_compare();
     unchanged.path = params->path;
     unchanged.revision = file->revision;
     if (file->absent)

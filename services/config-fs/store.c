@@ -126,7 +126,7 @@ static void follow_nodes(struct fs_store *store, const Atoll__Store__V1__CatchUp
 static void catch_up(struct fs_store *store, atl_ns deadline)
 {
     atl_ns started_at = atl_clock_monotonic();
-    Atoll__Store__V1__CatchUpRequest request = pb_store_catch_up_request();
+    auto request = pb_store_catch_up_request();
     request.from = atl_revision_new_message(&store->fs->arena, atl_tree_cache_revision(store->cache));
     const Atoll__Store__V1__CatchUpReply *reply =
         call_store(store, &atl_rpc_store_v1_Mount_CatchUp, &request.base, deadline, NULL);
@@ -163,7 +163,7 @@ int fs_store_check_writable(struct fs_store *store)
 
 int fs_store_read_status(struct fs_store *store, struct fs_entry *file)
 {
-    Atoll__Store__V1__StatusFileRequest request = pb_store_status_file_request();
+    auto request = pb_store_status_file_request();
     pb_store_status_file_request_set_name(&request, file->path);
     const Atoll__Store__V1__StatusFileReply *reply =
         call_store(store, &atl_rpc_store_v1_Mount_GetStatusFile, &request.base, 2 * READ_DEADLINE, NULL);
@@ -268,7 +268,7 @@ int fs_store_commit(struct fs_store *store, const struct fs_change *changes, siz
 static int call_lock(struct fs_store *store, const struct atl_rpc *rpc, const char *name, const char *owner)
 {
     struct atl_error error = {0};
-    Atoll__Store__V1__LockRequest request = pb_store_lock_request();
+    auto request = pb_store_lock_request();
     pb_store_lock_request_set_name(&request, name);
     pb_store_lock_request_set_owner(&request, owner);
     request.ttl_ms = LOCK_TTL_MS;
@@ -308,7 +308,7 @@ int fs_store_renew_lock(struct fs_store *store, const char *name)
 int fs_store_unlock(struct fs_store *store, const char *name)
 {
     struct atl_error error = {0};
-    Atoll__Store__V1__UnlockRequest request = pb_store_unlock_request();
+    auto request = pb_store_unlock_request();
     pb_store_unlock_request_set_name(&request, name);
     int number = find_owner(store, name, &request.owner);
     if (number != 0)

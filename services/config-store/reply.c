@@ -20,7 +20,7 @@ void config_refuse(struct atl_request *request, enum atl_code code, const char *
 
 void config_reply_nothing(struct atl_request *request)
 {
-    Atoll__Task__V1__Nothing nothing = pb_task_nothing();
+    auto nothing = pb_task_nothing();
     atl_request_reply(request, &nothing.base);
 }
 

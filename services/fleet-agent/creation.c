@@ -23,7 +23,7 @@ static const char *format_keys(const struct fleet_job *job, bool for_container)
 static Atoll__Guest__V1__FirstInterface *make_first_interface(const Atoll__Fleet__V1__Blueprint *blueprint,
                                                               struct atl_arena *arena)
 {
-    Atoll__Guest__V1__FirstInterface *interface = pb_guest_first_interface_new(arena);
+    auto interface = pb_guest_first_interface_new(arena);
     if (blueprint->vlan != 0)
         pb_guest_first_interface_set_vlan(interface, blueprint->vlan);
     return interface;
@@ -35,7 +35,7 @@ static enum atl_code launch_container(const struct fleet_job *job, const char *n
     struct atl_arena *arena = job->call->arena;
     const Atoll__Fleet__V1__Record *record = job->member.record;
     const Atoll__Fleet__V1__Blueprint *blueprint = job->settings->blueprint;
-    Atoll__Lxc__V1__LaunchRequest request = pb_lxc_launch_request();
+    auto request = pb_lxc_launch_request();
     request.node = record->node;
     request.vmid = record->vmid;
     request.image = job->settings->image;
@@ -65,7 +65,7 @@ static enum atl_code launch_vm(const struct fleet_job *job, const char *notes, c
     struct atl_arena *arena = job->call->arena;
     const Atoll__Fleet__V1__Record *record = job->member.record;
     const Atoll__Fleet__V1__Blueprint *blueprint = job->settings->blueprint;
-    Atoll__Qemu__V1__LaunchRequest request = pb_qemu_launch_request();
+    auto request = pb_qemu_launch_request();
     request.node = record->node;
     request.vmid = record->vmid;
     request.image = job->settings->image;
@@ -167,7 +167,7 @@ static const Atoll__Lxc__V1__Net *connect_container(const struct fleet_job *job)
     const Atoll__Lxc__V1__Net *old = job->config.settings.ct_net0;
     if (old != NULL && is_connected(blueprint, old->bridge, old->tag))
         return NULL;
-    Atoll__Lxc__V1__Net *net = pb_lxc_net_new(job->call->arena);
+    auto net = pb_lxc_net_new(job->call->arena);
     pb_lxc_net_set_name(net, "eth0");
     pb_lxc_net_set_ip(net, "dhcp");
     if (old != NULL)
@@ -184,7 +184,7 @@ static const Atoll__Qemu__V1__Net *connect_vm(const struct fleet_job *job)
     const Atoll__Qemu__V1__Net *old = job->config.settings.vm_net0;
     if (old != NULL && is_connected(blueprint, old->bridge, old->tag))
         return NULL;
-    Atoll__Qemu__V1__Net *net = pb_qemu_net_new(job->call->arena);
+    auto net = pb_qemu_net_new(job->call->arena);
     pb_qemu_net_set_model(net, "virtio");
     if (old != NULL)
         *net = *old;

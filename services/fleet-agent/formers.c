@@ -23,7 +23,7 @@ static enum atl_code store_formers(struct atl_oneshot *call, const char *name,
     const Atoll__Fleet__V1__Formers *old =
         (const void *)atl_unpack(&atl_msg_fleet_v1_Formers, file.bytes, file.size, call->arena);
     old = old ?: pb_fleet_formers_new(call->arena);
-    Atoll__Fleet__V1__Formers *formers = pb_fleet_formers_new(call->arena);
+    auto formers = pb_fleet_formers_new(call->arena);
     size_t capacity = 0;
     for (size_t i = change->added != NULL && old->n_entry >= FORMERS_MAX; i < old->n_entry; i++)
         if (!atl_list_has(&change->dropped, old->entry[i]->identity))
@@ -74,7 +74,7 @@ struct sweep {
 static enum atl_code delete_backup(struct sweep *sweep, const Atoll__Cluster__V1__ResourcesRow *storage,
                                    const char *volid)
 {
-    Atoll__Storage__V1__DeleteVolumeRequest request = pb_storage_delete_volume_request();
+    auto request = pb_storage_delete_volume_request();
     struct atl_error cause = {0};
     const char *upid = NULL;
     request.node = storage->node;
@@ -91,7 +91,7 @@ static enum atl_code delete_backup(struct sweep *sweep, const Atoll__Cluster__V1
 static void sweep_storage(struct sweep *sweep, const Atoll__Cluster__V1__ResourcesRow *storage)
 {
     FLEET_SCOPE(sweep->call);
-    Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+    auto request = pb_storage_list_content_request();
     const Atoll__Storage__V1__ListContentReply *backups = NULL;
     request.node = storage->node;
     request.storage = storage->storage;

@@ -64,7 +64,7 @@ static void start_inspection(struct leader *leader, const struct fleet *fleet)
         leader->inspecting >= INSPECTIONS_MAX)
         return;
 
-    Atoll__Fleet__V1__FleetRequest request = pb_fleet_fleet_request();
+    auto request = pb_fleet_fleet_request();
     pb_fleet_fleet_request_set_fleet(&request, name);
     inspection->is_running = true;
     leader->inspecting++;
@@ -107,7 +107,7 @@ static enum atl_code choose_ids(struct pass *pass, struct fleet *fleet, struct a
         Atoll__Fleet__V1__Record *record = fleet->members.items[i]->record;
         if (!fleet->members.items[i]->starts_job || record->vmid != 0 || record->phase != FLEET_PREPARING)
             continue;
-        Atoll__Cluster__V1__GetNextIdRequest request = pb_cluster_get_next_id_request();
+        auto request = pb_cluster_get_next_id_request();
         const Atoll__Cluster__V1__GetNextIdReply *id = NULL;
         if (pass->ids.count > 0)
             pb_cluster_get_next_id_request_set_skip(&request, atl_list_to_text(&pass->ids, fleet->arena));
@@ -138,7 +138,7 @@ static enum atl_code store_plan(const struct fleet_inventory *inventory, struct 
 static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
                       const Atoll__Fleet__V1__Record *record)
 {
-    Atoll__Fleet__V1__WorkRequest request = pb_fleet_work_request();
+    auto request = pb_fleet_work_request();
     request.fleet = fleet->settings->fleet;
     request.number = record->number;
     request.mark = record->mark;
@@ -151,7 +151,7 @@ static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
 /* After a failure the fleet stays blocked, and the next pass tries again. */
 static void move_template(struct atl_oneshot *call, const struct fleet *fleet)
 {
-    Atoll__Cluster__V1__MoveGuestRequest request = pb_cluster_move_guest_request();
+    auto request = pb_cluster_move_guest_request();
     request.vmid = fleet->stranded_template;
     pb_cluster_move_guest_request_set_target(&request, fleet->nodes.items[0].name);
     (void)!ATL_CALL(fleet_root(call), cluster_v1_ClusterConfig_MoveTemplate, &request, NULL, NULL);

@@ -26,7 +26,7 @@ static bool needs_address(const struct fleet_job *job)
 
 static enum atl_code check_address(const struct fleet_job *job, struct atl_error *err)
 {
-    Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
+    auto request = pb_cluster_list_resources_request();
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     pb_cluster_list_resources_request_set_type(&request, "vm");
     ATL_TRY(ATL_CALL(fleet_root(job->call), cluster_v1_Cluster_ListResources, &request, &guests, err));
@@ -169,8 +169,8 @@ enum atl_code fleet_protect_member(struct fleet_job *job, struct atl_error *err)
     const bool wants_ha = job->member.record->wants_ha;
     char *sid =
         atl_arena_format(job->call->arena, "%s:%" PRIu32, guest->is_container ? "ct" : "vm", guest->vmid);
-    Atoll__Ha__V1__AddResourceRequest addition = pb_ha_add_resource_request();
-    Atoll__Ha__V1__RemoveResourceRequest removal = pb_ha_remove_resource_request();
+    auto addition = pb_ha_add_resource_request();
+    auto removal = pb_ha_remove_resource_request();
     addition.sid = removal.sid = sid;
     pb_ha_add_resource_request_set_state(&addition, guest->is_running ? "started" : "stopped");
     const struct atl_client *owner = fleet_client(job->owner);

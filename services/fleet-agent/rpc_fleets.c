@@ -9,7 +9,7 @@ static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V
                                  struct atl_error *err)
 {
     struct fleet_inventory inventory = {.call = call};
-    Atoll__Fleet__V1__FleetList *list = pb_fleet_fleet_list_new(call->arena);
+    auto list = pb_fleet_fleet_list_new(call->arena);
     size_t capacity = 0;
     ATL_TRY(fleet_inventory_read(&inventory, err));
     for (size_t i = 0; i < inventory.fleets.count; i++) {
@@ -47,7 +47,7 @@ static enum atl_code get_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1_
 static enum atl_code list_members(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                   struct atl_error *err)
 {
-    Atoll__Fleet__V1__MemberList *list = pb_fleet_member_list_new(call->arena);
+    auto list = pb_fleet_member_list_new(call->arena);
     size_t capacity = 0;
     struct fleet fleet;
     ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));

@@ -34,8 +34,8 @@ static bool is_container(const struct crm *crm, uint32_t vmid)
 
 static void start_migration(struct crm *crm, const Atoll__Ha__V1__Move *move)
 {
-    Atoll__Qemu__V1__MigrateRequest vm = pb_qemu_migrate_request();
-    Atoll__Lxc__V1__MigrateRequest ct = pb_lxc_migrate_request();
+    auto vm = pb_qemu_migrate_request();
+    auto ct = pb_lxc_migrate_request();
     const struct atl_call_options options = {.deadline = DEADLINE, .node = move->from};
     bool container = is_container(crm, move->vmid);
     vm.node = ct.node = move->from;
@@ -60,7 +60,7 @@ static void add_rows(Atoll__Ha__V1__BalanceReply *reply, Atoll__Ha__V1__Move *co
                      const char *kind, struct atl_arena *arena)
 {
     for (size_t i = 0; i < count; i++) {
-        Atoll__Ha__V1__BalanceRow *row = pb_ha_balance_row_new(arena);
+        auto row = pb_ha_balance_row_new(arena);
         row->kind = atl_arena_strdup(arena, kind);
         row->vmid = moves[i]->vmid;
         row->from = moves[i]->from;
@@ -77,7 +77,7 @@ static void reply_with_balance(struct atl_request *request, const ProtobufCMessa
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Ha__V1__ManagerView *view = crm_view_as_manager(user, arena);
-    Atoll__Ha__V1__BalanceReply reply = pb_ha_balance_reply();
+    auto reply = pb_ha_balance_reply();
     view->has_balance_idle_ms = false;
     view->settings->rebalance = atl_arena_strdup(arena, "advise");
     const Atoll__Ha__V1__ManagerPlan *plan = crm_round(view, arena);

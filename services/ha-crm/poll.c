@@ -66,7 +66,7 @@ static void store_load(struct crm_load *load, const struct atl_reply *reply)
 
 static struct atl_call *request_load(struct crm *crm, atl_reply_fn *fn, void *user)
 {
-    Atoll__Cluster__V1__ListResourcesRequest resources = pb_cluster_list_resources_request();
+    auto resources = pb_cluster_list_resources_request();
     const struct atl_call_options options = {.deadline = DEADLINE};
     return atl_bus_call(crm->bus, atl_contract_rpc("atoll.cluster.v1.Cluster.ListResources"), &resources.base,
                         &options, fn, user);
@@ -84,7 +84,7 @@ static void on_load(const struct atl_reply *reply, void *user)
 
 void crm_poll(struct crm *crm)
 {
-    Atoll__Cluster__V1__GetStatusRequest status = pb_cluster_get_status_request();
+    auto status = pb_cluster_get_status_request();
     const struct atl_call_options options = {.deadline = DEADLINE};
     const bool rests = crm_quorate(crm) &&
                        atl_clock_boot() - crm->members.reported_at < ATL_HA_IDLE_POLL_MS * ATL_MS &&

@@ -77,7 +77,7 @@ static void on_test_result(const struct crm_fence_result *result, void *user)
 {
     struct fence_test *fence_test = user; /* in the request's arena */
     struct atl_arena *arena = atl_request_arena(fence_test->request);
-    Atoll__Ha__V1__TestFencingReply reply = pb_ha_test_fencing_reply();
+    auto reply = pb_ha_test_fencing_reply();
     fence_test->crm->fence_tests[fence_test->slot] = NULL;
     reply.node = atl_arena_strdup(arena, fence_test->node);
     reply.power = atl_arena_strdup(arena, crm_fence_power(result));

@@ -27,13 +27,13 @@ enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
     ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &config, err));
     size_t count = 0;
     Atoll__Ha__V1__Resource **all = crm_resources(&config, &count);
-    Atoll__Ha__V1__ListResourcesReply reply = pb_ha_list_resources_reply();
+    auto reply = pb_ha_list_resources_reply();
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__ResourceRow *, count + 1);
     for (size_t i = 0; i < count; i++) {
         const Atoll__Ha__V1__Resource *one = all[i];
         if (params->type != NULL && strcmp(params->type, one->type) != 0)
             continue;
-        Atoll__Ha__V1__ResourceRow *row = pb_ha_resource_row_new(arena);
+        auto row = pb_ha_resource_row_new(arena);
         *row = (Atoll__Ha__V1__ResourceRow){
             .base = row->base,
             .sid = one->sid,
@@ -79,7 +79,7 @@ enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
     struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
-    Atoll__Ha__V1__ResourceReply reply = pb_ha_resource_reply();
+    auto reply = pb_ha_resource_reply();
     reply.sid = one->sid;
     reply.type = one->type;
     reply.state = one->state ?: atl_arena_strdup(atl_request_arena(request), "started");
@@ -150,7 +150,7 @@ static enum atl_code need_third_vote(const struct crm *crm, struct atl_error *er
 static char *find_local_storages(const struct crm *crm, const char *sid, const char *node,
                                  struct atl_arena *arena)
 {
-    Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
+    auto guest = pb_ha_guest_view();
     guest.node = atl_arena_strdup(arena, node);
     const struct crm_storages storages = crm_read_storages(crm, false, arena);
     crm_disks(crm, &storages, sid, arena, &guest);
@@ -176,7 +176,7 @@ enum atl_code crm_rpc_check_resource(struct crm *crm, struct atl_request *reques
                                      const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Ha__V1__CheckResourceReply reply = pb_ha_check_resource_reply();
+    auto reply = pb_ha_check_resource_reply();
     const char *sid = NULL;
     const char *node = NULL;
     ATL_TRY(crm_sid(crm, params->sid, arena, &sid, err));
@@ -225,7 +225,7 @@ static enum atl_code start_again(const struct crm *crm, struct atl_request *requ
     bool starts = state != NULL && (strcmp(state, "started") == 0 || strcmp(state, "enabled") == 0);
     if (!starts || record == NULL || !record->has_next_try)
         return ATL_OK;
-    Atoll__Ha__V1__Request ha_request = pb_ha_request();
+    auto ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(arena, "start");
     ha_request.sid = atl_arena_strdup(arena, sid);
     return crm_queue_request(request, txn, &ha_request, err);
@@ -312,7 +312,7 @@ static enum atl_code request_move(struct atl_request *request, const ProtobufCMe
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
     ATL_TRY(crm_need_node(crm, params->node, err));
     ATL_TRY(need_online(crm, params->node, atl_request_arena(request), err));
-    Atoll__Ha__V1__Request ha_request = pb_ha_request();
+    auto ha_request = pb_ha_request();
     bool migrate = strcmp(atl_request_rpc(request)->name, "atoll.ha.v1.Ha.Migrate") == 0;
     ha_request.kind = atl_arena_strdup(atl_request_arena(request), migrate ? "migrate" : "relocate");
     ha_request.sid = one->sid;
@@ -337,7 +337,7 @@ static void handle_move(struct atl_request *request, const ProtobufCMessage *inp
     struct atl_objects rules;
     Atoll__Ha__V1__Resource *one = NULL;
     struct atl_error err = {0};
-    Atoll__Ha__V1__MoveReply *reply = pb_ha_move_reply_new(arena);
+    auto reply = pb_ha_move_reply_new(arena);
     enum atl_code code = find_resource(crm, request, params->sid, &config, &one, &err);
     if (code == ATL_OK)
         code = crm_read(crm, CRM_RULES, arena, &rules, &err);
@@ -370,10 +370,10 @@ enum atl_code crm_rpc_effects(struct crm *crm, struct atl_request *request,
     struct crm_locations locations = crm_locations_read(crm, arena);
     size_t count = 0;
     Atoll__Ha__V1__Rule **all = crm_rules(&rules, &count);
-    Atoll__Ha__V1__EffectsReply reply = pb_ha_effects_reply();
+    auto reply = pb_ha_effects_reply();
     reply.move = atl_arena_array(arena, Atoll__Ha__V1__MoveReply *, params->n_target + 1);
     for (size_t i = 0; i < params->n_target; i++) {
-        Atoll__Ha__V1__MoveReply *one = pb_ha_move_reply_new(arena);
+        auto one = pb_ha_move_reply_new(arena);
         one->sid = params->sid;
         one->requested_node = params->target[i];
         crm_effects(all, count, node_of_resource, &locations, arena, one);
@@ -397,7 +397,7 @@ static enum atl_code set_state_stopped(struct crm *crm, struct atl_arena *arena,
                                        const Atoll__Ha__V1__Resource *one, struct atl_txn *txn,
                                        struct atl_error *err)
 {
-    Atoll__Ha__V1__SetResourceRequest set = pb_ha_set_resource_request();
+    auto set = pb_ha_set_resource_request();
     bool runs =
         one->state == NULL || strcmp(one->state, "started") == 0 || strcmp(one->state, "enabled") == 0;
     set.sid = one->sid;
@@ -421,7 +421,7 @@ static enum atl_code request_stop(struct atl_request *request, const ProtobufCMe
     Atoll__Ha__V1__Resource *one = NULL;
     ATL_TRY(find_resource(user, request, params->sid, &config, &one, err));
     ATL_TRY(set_state_stopped(user, arena, &config, one, txn, err));
-    Atoll__Ha__V1__Request ha_request = pb_ha_request();
+    auto ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(arena, "stop");
     ha_request.sid = one->sid;
     pb_ha_request_set_timeout_s(&ha_request, params->timeout);
@@ -474,7 +474,7 @@ enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
     struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
-    Atoll__Ha__V1__WhyReply reply = pb_ha_why_reply();
+    auto reply = pb_ha_why_reply();
     const Atoll__Ha__V1__ResourceRecord *record =
         (const void *)crm_state(crm, &atl_msg_ha_v1_ResourceRecord,
                                 atl_arena_format(arena, ATL_HA_RESOURCE_RECORD "%s", one->sid), arena);

@@ -62,7 +62,7 @@ enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,
     ATL_TRY(crm_read(crm, CRM_RULES, arena, &config, err));
     ATL_TRY(read_checked_rules(crm, &config, arena, &rules, &count, err));
     number_rules(rules, count);
-    Atoll__Ha__V1__ListRulesReply reply = pb_ha_list_rules_reply();
+    auto reply = pb_ha_list_rules_reply();
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__Rule *, count + 1);
     for (size_t i = 0; i < count; i++)
         if ((params->type == NULL || strcmp(params->type, rules[i]->type) == 0) &&

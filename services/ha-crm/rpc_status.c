@@ -31,7 +31,7 @@ static Atoll__Ha__V1__CurrentRow *add_row(struct show_op *show_op, const char *t
                                           const char *node)
 {
     Atoll__Ha__V1__CurrentReply *reply = show_op->reply;
-    Atoll__Ha__V1__CurrentRow *row = pb_ha_current_row_new(show_op->arena);
+    auto row = pb_ha_current_row_new(show_op->arena);
     row->type = atl_arena_strdup(show_op->arena, type);
     row->id = atl_arena_strdup(show_op->arena, id);
     row->node = atl_arena_strdup(show_op->arena, node);
@@ -158,7 +158,7 @@ static const char *shown_state(const Atoll__Ha__V1__Resource *one,
 static char *why_no_failover(const struct show_op *show_op, const char *sid, const char *node)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
+    auto guest = pb_ha_guest_view();
     if (show_op->crm->members.count < 2)
         return NULL;
     guest.node = atl_arena_strdup(&arena, node);
@@ -256,7 +256,7 @@ void crm_rpc_current(struct crm *crm, struct atl_request *request,
                      const Atoll__Ha__V1__CurrentRequest *params)
 {
     crm_warn(request, crm);
-    Atoll__Ha__V1__CurrentReply reply = pb_ha_current_reply();
+    auto reply = pb_ha_current_reply();
     struct show_op show_op = {.crm = crm,
                               .request = request,
                               .arena = atl_request_arena(request),
@@ -336,7 +336,7 @@ void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
                             const Atoll__Ha__V1__ManagerStatusRequest *)
 {
     struct show_op show_op = {.crm = crm, .arena = atl_request_arena(request)};
-    Atoll__Ha__V1__ManagerStatusReply reply = pb_ha_manager_status_reply();
+    auto reply = pb_ha_manager_status_reply();
     const Atoll__Ha__V1__Manager *manager =
         (const void *)read_state(&show_op, &atl_msg_ha_v1_Manager, ATL_HA_MANAGER);
     const Atoll__Ha__V1__Heartbeat *heartbeat =
@@ -364,7 +364,7 @@ void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
 static enum atl_code request_arm(struct atl_request *request, const ProtobufCMessage *, struct atl_txn *txn,
                                  void *, struct atl_errors *, struct atl_error *err)
 {
-    Atoll__Ha__V1__Request ha_request = pb_ha_request();
+    auto ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(atl_request_arena(request), "arm");
     return crm_queue_request(request, txn, &ha_request, err);
 }
@@ -378,7 +378,7 @@ static enum atl_code request_disarm(struct atl_request *request, const ProtobufC
                                     struct atl_txn *txn, void *, struct atl_errors *, struct atl_error *err)
 {
     const Atoll__Ha__V1__DisarmRequest *params = (const void *)input;
-    Atoll__Ha__V1__Request ha_request = pb_ha_request();
+    auto ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(atl_request_arena(request), "disarm");
     ha_request.resource_mode = params->resource_mode;
     return crm_queue_request(request, txn, &ha_request, err);
@@ -394,7 +394,7 @@ static enum atl_code request_maintenance(struct atl_request *request, const Prot
                                          struct atl_error *err)
 {
     const Atoll__Ha__V1__NodeRequest *params = (const void *)input;
-    Atoll__Ha__V1__Request ha_request = pb_ha_request();
+    auto ha_request = pb_ha_request();
     bool enable = strcmp(atl_request_rpc(request)->name, "atoll.ha.v1.Ha.EnableMaintenance") == 0;
     enum atl_code code = crm_need_node(user, params->node, err);
     ha_request.kind =
@@ -481,7 +481,7 @@ static void add_decisions(Atoll__Ha__V1__SimulateReply *reply, const Atoll__Ha__
         const Atoll__Ha__V1__Decision *decision = plan->decision[i];
         if (is_listed(reply, before, decision->sid))
             continue;
-        Atoll__Ha__V1__SimulateRow *row = pb_ha_simulate_row_new(arena);
+        auto row = pb_ha_simulate_row_new(arena);
         row->sid = decision->sid;
         row->node = decision->node;
         row->decision = decision->what;
@@ -504,7 +504,7 @@ static void simulate_failure(struct atl_request *request, const ProtobufCMessage
     fail_node(user, view, params->fail);
     view->quorate = view->quorate && has_majority_without(user, params->fail);
     const Atoll__Ha__V1__ManagerPlan *plan = crm_round(view, arena);
-    Atoll__Ha__V1__SimulateReply reply = pb_ha_simulate_reply();
+    auto reply = pb_ha_simulate_reply();
     add_decisions(&reply, plan, arena);
     if (is_fenced(plan) && mark_lock_fenced(view, params->fail,
                                             arena)) /* its guests may be too many for the first transaction */

@@ -88,7 +88,7 @@ static Atoll__Ha__V1__NodeView *node_of(struct view_op *view_op, const char *nam
     for (size_t i = 0; i < view->n_node; i++)
         if (strcmp(view->node[i]->name, name) == 0)
             return view->node[i];
-    Atoll__Ha__V1__NodeView *node = pb_ha_node_view_new(view_op->arena);
+    auto node = pb_ha_node_view_new(view_op->arena);
     node->name = atl_arena_strdup(view_op->arena, name);
     pb_ha_manager_view_add_node(view, view_op->arena, &view_op->node_capacity, node);
     return node;
@@ -238,7 +238,7 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
 {
     struct view_op *view_op = user;
     Atoll__Ha__V1__ManagerView *view = view_op->view;
-    Atoll__Ha__V1__GuestView *guest = pb_ha_guest_view_new(view_op->arena);
+    auto guest = pb_ha_guest_view_new(view_op->arena);
     if (!parse_guest_path(path, view_op->arena, guest) || config_number(file, "template", 0) > 0)
         return;
     const char *sid = atl_arena_format(view_op->arena, "%s:%" PRIu32, guest->type, guest->vmid);
@@ -349,7 +349,7 @@ static void add_request(const char *path, const struct atl_file *file, void *use
 {
     struct view_op *view_op = user;
     Atoll__Ha__V1__ManagerView *view = view_op->view;
-    Atoll__Ha__V1__RequestView *request = pb_ha_request_view_new(view_op->arena);
+    auto request = pb_ha_request_view_new(view_op->arena);
     request->id = atl_arena_strdup(view_op->arena, path + strlen(ATL_HA_REQUEST));
     request->request =
         (Atoll__Ha__V1__Request *)atl_unpack(&atl_msg_ha_v1_Request, file->bytes, file->size, view_op->arena);
@@ -498,7 +498,7 @@ static void build_view(struct view_op *view_op)
 {
     struct atl_arena *arena = view_op->arena;
     const struct crm *crm = view_op->crm;
-    Atoll__Ha__V1__ManagerView *view = pb_ha_manager_view_new(arena);
+    auto view = pb_ha_manager_view_new(arena);
     view_op->view = view;
     view->self = atl_arena_strdup(arena, crm->node);
     view->incarnation = crm->incarnation;
@@ -599,7 +599,7 @@ static int by_guest(const void *a, const void *b)
 static void add_location(const char *path, const struct atl_file *, void *user)
 {
     struct crm_locations *locations = user;
-    Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
+    auto guest = pb_ha_guest_view();
     if (!parse_guest_path(path, locations->arena, &guest))
         return;
     ATL_APPEND(locations->arena, locations->location, locations->count, &locations->capacity,

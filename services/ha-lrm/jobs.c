@@ -130,8 +130,8 @@ static void request_start(struct lrm_job *job)
 {
     const struct atl_file *file = lrm_config(job->lrm, job->sid);
     bool skips = file != NULL && lrm_lock_may_be_ignored(atl_tree_cache_plain(file));
-    Atoll__Qemu__V1__StartRequest vm = pb_qemu_start_request();
-    Atoll__Lxc__V1__StartRequest ct = pb_lxc_start_request();
+    auto vm = pb_qemu_start_request();
+    auto ct = pb_lxc_start_request();
     FILL(vm, job);
     FILL(ct, job);
     vm.has_skiplock = vm.skiplock = ct.has_skiplock = ct.skiplock = skips;
@@ -143,8 +143,8 @@ static void request_start(struct lrm_job *job)
 
 static void request_shutdown(struct lrm_job *job)
 {
-    Atoll__Qemu__V1__ShutdownRequest vm = pb_qemu_shutdown_request();
-    Atoll__Lxc__V1__ShutdownRequest ct = pb_lxc_shutdown_request();
+    auto vm = pb_qemu_shutdown_request();
+    auto ct = pb_lxc_shutdown_request();
     FILL(vm, job);
     FILL(ct, job);
     pb_qemu_shutdown_request_set_forcestop(&vm, !job->spare);
@@ -159,8 +159,8 @@ static void request_shutdown(struct lrm_job *job)
 
 static void request_stop(struct lrm_job *job)
 {
-    Atoll__Qemu__V1__StopRequest vm = pb_qemu_stop_request();
-    Atoll__Lxc__V1__StopRequest ct = pb_lxc_stop_request();
+    auto vm = pb_qemu_stop_request();
+    auto ct = pb_lxc_stop_request();
     FILL(vm, job);
     FILL(ct, job);
     vm.has_overrule_shutdown = vm.overrule_shutdown = ct.has_overrule_shutdown = ct.overrule_shutdown = true;
@@ -174,8 +174,8 @@ static void request_stop(struct lrm_job *job)
 
 static void request_move(struct lrm_job *job, bool running)
 {
-    Atoll__Qemu__V1__MigrateRequest vm = pb_qemu_migrate_request();
-    Atoll__Lxc__V1__MigrateRequest ct = pb_lxc_migrate_request();
+    auto vm = pb_qemu_migrate_request();
+    auto ct = pb_lxc_migrate_request();
     FILL(vm, job);
     FILL(ct, job);
     vm.target = ct.target = job->target;
@@ -234,7 +234,7 @@ static void on_task_status(const struct atl_reply *reply, void *user)
 static void poll_task(void *user)
 {
     struct lrm_job *job = user;
-    Atoll__Task__V1__GetStatusRequest request = pb_task_get_status_request();
+    auto request = pb_task_get_status_request();
     job->timer = NULL;
     pb_task_get_status_request_set_node(&request, job->lrm->node);
     request.upid = job->upid;

@@ -113,7 +113,7 @@ static void read_from_reply(struct lrm *lrm, Atoll__Ha__V1__LrmView *view, struc
     const struct lrm_lock *lock = &lrm->lock;
     if (lock->absent)
         return;
-    Atoll__Ha__V1__Heartbeat *heartbeat = pb_ha_heartbeat_new(arena);
+    auto heartbeat = pb_ha_heartbeat_new(arena);
     heartbeat->incarnation = lrm->incarnation;
     heartbeat->sequence = lock->sequence;
     heartbeat->has_armed = heartbeat->armed = lock->armed;

@@ -189,7 +189,7 @@ static void watchdog_changed(void *user)
 static void handle_order(struct lrm *lrm, struct atl_request *request,
                          const Atoll__Ha__V1__OrderRequest *order)
 {
-    Atoll__Ha__V1__OrderReply reply = pb_ha_order_reply();
+    auto reply = pb_ha_order_reply();
     if (strcmp(lrm->order, order->order) != 0) {
         (void)atl_copy(lrm->order, sizeof lrm->order, order->order);
         lrm->ordered_ms = lrm_now_ms();

@@ -51,7 +51,7 @@ static void on_guests(const struct atl_reply *reply, void *user)
 
 void lrm_poll_guests(struct lrm *lrm)
 {
-    Atoll__Ha__V1__GuestsRequest request = pb_ha_guests_request();
+    auto request = pb_ha_guests_request();
     const struct atl_call_options options = {.deadline = DEADLINE};
     if (lrm->guests_call != NULL) {
         lrm->guests_again = true;
@@ -86,7 +86,7 @@ static void on_members(const struct atl_reply *reply, void *user)
 
 void lrm_poll(struct lrm *lrm)
 {
-    Atoll__Cluster__V1__GetStatusRequest request = pb_cluster_get_status_request();
+    auto request = pb_cluster_get_status_request();
     const struct atl_call_options options = {.deadline = DEADLINE};
     lrm_poll_guests(lrm);
     if (lrm->members_call == NULL)

@@ -79,7 +79,7 @@ static void add_resource(const char *path, const struct atl_file *file, void *us
                 (record->target != NULL && strcmp(record->target, view_op->lrm->node) == 0);
     if (!here && !mine && atl_map_get(&view_op->jobs, sid) == NULL)
         return;
-    Atoll__Ha__V1__LocalResource *local = pb_ha_local_resource_new(view_op->arena);
+    auto local = pb_ha_local_resource_new(view_op->arena);
     local->sid = atl_arena_strdup(view_op->arena, sid);
     local->service = record;
     local->revision = atl_revision_new_message(view_op->arena, file->revision);
@@ -127,7 +127,7 @@ static void add_watchdog(const struct view_op *view_op)
 
 Atoll__Ha__V1__LrmView *lrm_view(struct lrm *lrm, struct atl_arena *arena)
 {
-    Atoll__Ha__V1__LrmView *view = pb_ha_lrm_view_new(arena);
+    auto view = pb_ha_lrm_view_new(arena);
     struct view_op view_op = {.lrm = lrm, .arena = arena, .view = view};
     for (struct lrm_job *job = lrm->jobs; job != NULL; job = job->next)
         atl_map_put(&view_op.jobs, job->sid, job, arena);

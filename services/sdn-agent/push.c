@@ -27,7 +27,7 @@ void sdn_pusher_update(struct sdn_pusher *pusher, const struct atl_program *prog
     pusher->zones_hash = zones->hash;
 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Store__V1__PushRequest push = pb_store_push_request();
+    auto push = pb_store_push_request();
     push.node = atl_arena_strdup(&arena, program->node);
     push.epoch = pusher->epoch;
     push.sequence = ++pusher->sequence;
@@ -36,7 +36,7 @@ void sdn_pusher_update(struct sdn_pusher *pusher, const struct atl_program *prog
     push.n_network = zones->count;
     push.warning = atl_arena_array(&arena, Atoll__Store__V1__FileWarning *, warnings->count + 1);
     for (size_t i = 0; i < warnings->count; i++) {
-        Atoll__Store__V1__FileWarning *warning = pb_store_file_warning_new(&arena);
+        auto warning = pb_store_file_warning_new(&arena);
         warning->text = atl_arena_format(&arena, "node %s: %s", program->node, warnings->items[i].text);
         warning->acl_path = atl_arena_format(&arena, "/nodes/%s", program->node);
         warning->privilege = atl_arena_strdup(&arena, "Sys.Audit");

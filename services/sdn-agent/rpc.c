@@ -57,7 +57,7 @@ static enum atl_code rpc_list(struct sdn *sdn, struct atl_request *request,
     Atoll__Network__V1__Interface **all = NULL;
     size_t count = 0;
     ATL_TRY(collect_interfaces(sdn, request, params->node, &all, &count, err));
-    Atoll__Network__V1__ListReply reply = pb_network_list_reply();
+    auto reply = pb_network_list_reply();
     size_t capacity = 0;
     const bool sees_all = may_see_files(sdn, request);
     for (size_t i = 0; i < count; i++) {
@@ -102,7 +102,7 @@ static void add_leases(struct sdn *sdn, const char *bridge, const char *mac, str
     for (size_t i = 0; i < count; i++) {
         if (mac != NULL && strcasecmp(mac, leases[i].mac) != 0)
             continue;
-        Atoll__Network__V1__Lease *lease = pb_network_lease_new(arena);
+        auto lease = pb_network_lease_new(arena);
         lease->bridge = atl_arena_strdup(arena, bridge);
         lease->mac = leases[i].mac;
         lease->address = leases[i].address;
@@ -117,7 +117,7 @@ static void rpc_list_leases(struct sdn *sdn, struct atl_request *request,
                             const Atoll__Network__V1__LeasesRequest *params)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Network__V1__LeasesReply reply = pb_network_leases_reply();
+    auto reply = pb_network_leases_reply();
     size_t capacity = 0;
     size_t count = 0;
     const struct sdn_dhcp_state *servers = sdn_dhcp_states(sdn->dhcp, arena, &count);

@@ -23,7 +23,7 @@ static Atoll__Site__V1__SiteRow *describe_site(struct site_agent *agent, struct 
 {
     static const char *const statuses[] = {"connecting", "online", "away"};
     const struct site_state state = site_link_state(link);
-    Atoll__Site__V1__SiteRow *row = pb_site_site_row_new(arena);
+    auto row = pb_site_site_row_new(arena);
     row->site = link->site->site;
     row->type = link->site->type;
     row->digest = agent->digest;
@@ -62,7 +62,7 @@ static enum atl_code list_sites(struct site_agent *agent, struct atl_request *re
     struct atl_subject subject;
     ATL_TRY(find_subject(agent, request, &subject, err));
 
-    Atoll__Site__V1__SiteList reply = pb_site_site_list();
+    auto reply = pb_site_site_list();
     for (size_t i = 0; i < agent->link_count; i++) {
         const struct site_viewer viewer = site_links_view(agent->links[i], &subject);
         if (viewer.sees_site)
@@ -121,13 +121,13 @@ static void search_site(struct search *search, struct site_link *link, const str
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct site_state state = site_link_state(link);
     const struct site_rows *rows = link->shown[search->list];
-    Atoll__Site__V1__PackedRow entry = pb_site_packed_row();
+    auto entry = pb_site_packed_row();
     entry.site = link->site->site;
     entry.has_row = true;
     if (state.status == SITE_AWAY)
         pb_site_packed_row_set_away_since(&entry, state.since);
 
-    Atoll__Site__V1__PackedList part = pb_site_packed_list();
+    auto part = pb_site_packed_list();
     part.entry = atl_arena_array(&arena, ProtobufCBinaryData, rows->count + 1);
     for (size_t i = 0; i < rows->count; i++) {
         const struct site_row *row = &rows->items[i];
@@ -163,7 +163,7 @@ static enum atl_code list_rows(struct site_agent *agent, struct atl_request *req
             search_site(&search, agent->links[i], &viewer, &packed);
     }
 
-    Atoll__Site__V1__PackedList end = pb_site_packed_list();
+    auto end = pb_site_packed_list();
     pb_site_packed_list_set_total(&end, search.total);
     append_list(&end, &packed);
     atl_request_reply_packed(request, &packed);

@@ -46,7 +46,7 @@ static void collect_status(struct storage_job *job)
         bool active = storage_driver_require(storage, &driver, NULL) == ATL_OK &&
                       driver->activate(storage, NULL) == ATL_OK &&
                       driver->read_usage(storage, &usage, NULL) == ATL_OK;
-        Atoll__Store__V1__StorageStatus *status = pb_store_storage_status_new(&job->arena);
+        auto status = pb_store_storage_status_new(&job->arena);
         status->storage = atl_arena_strdup(&job->arena, storage->id);
         status->plugintype = atl_arena_strdup(&job->arena, storage->type_name);
         status->content = atl_arena_strdup(&job->arena, storage->content_text);
@@ -69,7 +69,7 @@ static void add_tasks(struct storage_pusher *pusher, struct atl_arena *arena,
         struct recent_task *recent = &pusher->tasks[i];
         if (recent->upid[0] == '\0')
             continue;
-        Atoll__Store__V1__TaskStatus *task = pb_store_task_status_new(arena);
+        auto task = pb_store_task_status_new(arena);
         task->upid = recent->upid;
         if (recent->ended != 0) {
             pb_store_task_status_set_endtime(task, recent->ended);
@@ -86,7 +86,7 @@ static void add_warnings(struct storage_job *job, Atoll__Store__V1__PushRequest 
     storage_config_check(&job->config, &found);
     push->warning = atl_arena_array(&job->arena, Atoll__Store__V1__FileWarning *, found.count + 1);
     for (size_t i = 0; i < found.count; i++) {
-        Atoll__Store__V1__FileWarning *warning = pb_store_file_warning_new(&job->arena);
+        auto warning = pb_store_file_warning_new(&job->arena);
         warning->text = atl_arena_strdup(&job->arena, found.items[i].text);
         warning->acl_path = atl_arena_strdup(&job->arena, "/storage");
         warning->privilege = atl_arena_strdup(&job->arena, "Datastore.Audit");
@@ -131,7 +131,7 @@ static void push_now(void *user)
     struct storage_job *job = storage_job_new(pusher->agent, NULL, NULL, NULL);
     if (job == NULL)
         return;
-    Atoll__Store__V1__PushRequest *push = pb_store_push_request_new(&job->arena);
+    auto push = pb_store_push_request_new(&job->arena);
     push->node = atl_arena_strdup(&job->arena, pusher->agent->node);
     push->epoch = pusher->epoch;
     pb_store_push_request_set_full(push, true);

@@ -324,7 +324,7 @@ void storage_rpc_create(struct storage_agent *agent, struct atl_request *request
     warn_of_unknown_nodes(job, create->config);
     storage_read_secrets(job->agent, &job->config, &job->arena);
     give_credential(job, &job->config.storages[job->config.count - 1]);
-    Atoll__Storage__V1__CreateReply *reply = pb_storage_create_reply_new(&job->arena);
+    auto reply = pb_storage_create_reply_new(&job->arena);
     reply->storage = create->storage;
     reply->type = create->type;
     job->output = &reply->base;
@@ -387,7 +387,7 @@ void storage_rpc_update(struct storage_agent *agent, struct atl_request *request
     if (job == NULL)
         return;
     const struct storage_definition *storage = storage_config_find(&job->config, update->storage);
-    Atoll__Storage__V1__UpdateReply *reply = pb_storage_update_reply_new(&job->arena);
+    auto reply = pb_storage_update_reply_new(&job->arena);
     reply->storage = update->storage;
     reply->type = atl_arena_strdup(&job->arena, storage != NULL ? storage->type_name : "");
     job->output = &reply->base;
@@ -474,7 +474,7 @@ void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request
     struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
-    Atoll__Task__V1__Nothing *nothing = pb_task_nothing_new(&job->arena);
+    auto nothing = pb_task_nothing_new(&job->arena);
     job->output = &nothing->base;
     const struct storage_definition *storage = storage_config_find(&job->config, in->storage);
     if (storage != NULL && is_server(storage->type_name)) {
@@ -515,7 +515,7 @@ void storage_rpc_list(struct storage_agent *agent, struct atl_request *request,
     if (job == NULL)
         return;
     storage_job_warn(job);
-    Atoll__Storage__V1__ListReply *reply = pb_storage_list_reply_new(&job->arena);
+    auto reply = pb_storage_list_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__Entry *, job->config.count + 1);
     for (size_t i = 0; i < job->config.count; i++) {
         const struct storage_definition *storage = &job->config.storages[i];

@@ -41,7 +41,7 @@ static enum atl_code offer_to_bin(struct atl_task *task, const char *volid, uint
                                   struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Bin__V1__KeepRequest request = pb_bin_keep_request();
+    auto request = pb_bin_keep_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = vmid;
     pb_bin_keep_request_set_volid(&request, volid);
@@ -74,7 +74,7 @@ static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
 static enum atl_code foresee_bin(struct atl_task *task, const Atoll__Storage__V1__RemoveJob *job,
                                  struct atl_preview_item *item, struct atl_error *err)
 {
-    Atoll__Storage__V1__ExamineRequest request = pb_storage_examine_request();
+    auto request = pb_storage_examine_request();
     const ProtobufCMessage *facts = NULL;
     item->cause = atl_bin_fate_to_cause(job->bin_days == 0 ? ATL_BIN_IS_OFF : ATL_BIN_IS_SKIPPED);
     if (!job->tries_bin)

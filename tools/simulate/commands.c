@@ -249,7 +249,7 @@ static enum atl_code do_slow(struct sim *sim, struct line *line, struct atl_erro
 static bool submit_request(struct sim *sim, const char *kind, const char *sid, const char *node,
                            const char *mode)
 {
-    Atoll__Ha__V1__Request request = pb_ha_request();
+    auto request = pb_ha_request();
     pb_ha_request_set_kind(&request, kind);
     pb_ha_request_set_sid(&request, sid);
     pb_ha_request_set_node(&request, node);

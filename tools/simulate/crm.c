@@ -86,7 +86,7 @@ static Atoll__Ha__V1__GuestView *build_guest_view(struct sim *sim, struct sim_no
     int owner = self->copy.owner[i];
     if (owner < 0)
         return NULL;
-    Atoll__Ha__V1__GuestView *view = pb_ha_guest_view_new(arena);
+    auto view = pb_ha_guest_view_new(arena);
     view->vmid = guest->vmid;
     view->type = guest->type;
     view->node = sim->nodes[owner].name;
@@ -136,7 +136,7 @@ static void fill_requests(struct sim *sim, struct sim_node *self, struct atl_are
         Atoll__Ha__V1__Request *request = read_message(self, tree->requests[i], &revision);
         if (request == NULL)
             continue;
-        Atoll__Ha__V1__RequestView *entry = pb_ha_request_view_new(arena);
+        auto entry = pb_ha_request_view_new(arena);
         entry->id = strrchr(tree->keys[tree->requests[i]].path, '/') + 1;
         entry->request = request;
         entry->revision = revision;
@@ -188,7 +188,7 @@ static void build_view(struct sim *sim, struct sim_node *self, struct atl_arena 
 static void save_view(const struct sim *sim, struct sim_node *node, Atoll__Ha__V1__ManagerView *view)
 {
     char path[512];
-    Atoll__Ha__V1__Saved saved = pb_ha_saved();
+    auto saved = pb_ha_saved();
     saved.manager = view;
     pb_ha_saved_set_wall_ms(&saved, sim->now / SIM_MS);
     (void)snprintf(path, sizeof path, "%s/%s.crm", sim->options.save, node->name);

@@ -31,7 +31,7 @@ static void fill_result(const struct sim_node *node, int guest, Atoll__Ha__V1__L
     const struct sim_lrm *lrm = &node->lrm;
     if (!lrm->has_result[guest])
         return;
-    Atoll__Ha__V1__JobResult *result = pb_ha_job_result_new(arena);
+    auto result = pb_ha_job_result_new(arena);
     result->sid = local->sid;
     result->command = lrm->result_command[guest];
     pb_ha_job_result_set_outcome(result, lrm->result_outcome[guest]);
@@ -52,7 +52,7 @@ static void fill_resources(struct sim *sim, struct sim_node *node, Atoll__Ha__V1
         if (record == NULL || (!here && job == NULL && strcmp(record->node, node->name) != 0 &&
                                (record->target == NULL || strcmp(record->target, node->name) != 0)))
             continue;
-        Atoll__Ha__V1__LocalResource *local = pb_ha_local_resource_new(arena);
+        auto local = pb_ha_local_resource_new(arena);
         local->sid = guest->sid;
         local->service = record;
         local->revision = revision;

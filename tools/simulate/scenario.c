@@ -130,7 +130,7 @@ static enum atl_code declare_rule(struct sim *sim, char **words, size_t count, s
 {
     if (count < 5 || sim->rule_count == SIM_RULES)
         return atl_fail(err, ATL_E_INVALID, "rule", "give name, type, resources and nodes or affinity");
-    Atoll__Ha__V1__Rule *rule = pb_ha_rule_new(&sim->arena);
+    auto rule = pb_ha_rule_new(&sim->arena);
     rule->rule = atl_arena_strdup(&sim->arena, words[1]);
     rule->type = atl_arena_strdup(&sim->arena, words[2]);
     rule->resources = atl_arena_strdup(&sim->arena, words[3]);
@@ -149,7 +149,7 @@ static enum atl_code declare_group(struct sim *sim, char **words, size_t count, 
 {
     if (count < 3 || sim->group_count == SIM_RULES)
         return atl_fail(err, ATL_E_INVALID, "group", "give its name and nodes");
-    Atoll__Ha__V1__Group *group = pb_ha_group_new(&sim->arena);
+    auto group = pb_ha_group_new(&sim->arena);
     group->group = atl_arena_strdup(&sim->arena, words[1]);
     group->nodes = atl_arena_strdup(&sim->arena, words[2]);
     for (size_t i = 3; i < count; i++) {

@@ -104,7 +104,7 @@ static void warn_about_controller(struct atl_machine *machine, const struct atl_
 static void add_drive(const struct atl_machine_disk *disk, char *drive,
                       Atoll__Storage__V1__ImportMetadata *metadata, struct atl_arena *arena)
 {
-    Atoll__Storage__V1__ImportDiskEntry *entry = pb_storage_import_disk_entry_new(arena);
+    auto entry = pb_storage_import_disk_entry_new(arena);
     char **boot = &metadata->create_args->boot;
     entry->key = drive;
     entry->value = pb_storage_import_disk_new(arena);

@@ -66,7 +66,7 @@ static const char *const warning_texts[][2] = {
 Atoll__Storage__V1__ImportWarning *atl_machine_warning(const char *type, const char *key, const char *value,
                                                        struct atl_arena *arena)
 {
-    Atoll__Storage__V1__ImportWarning *warning = pb_storage_import_warning_new(arena);
+    auto warning = pb_storage_import_warning_new(arena);
     size_t at = 0;
     while (at < ATL_COUNT(warning_texts) && strcmp(warning_texts[at][0], type) != 0)
         at++;
@@ -229,7 +229,7 @@ static void add_nics(const struct atl_machine *machine, Atoll__Storage__V1__Impo
     struct atl_arena *arena = machine->arena;
     for (size_t i = 0; i < machine->nic_count; i++) {
         const struct atl_machine_nic *nic = &machine->nics[i];
-        Atoll__Storage__V1__ImportNetEntry *entry = pb_storage_import_net_entry_new(arena);
+        auto entry = pb_storage_import_net_entry_new(arena);
         char *mac = to_pattern(nic->mac, "xx:xx:xx:xx:xx:xx", arena);
         const bool is_usable =
             mac != NULL && strchr("02468ACE", mac[1]) != NULL && strcmp(mac, "00:00:00:00:00:00") != 0;
@@ -246,8 +246,8 @@ enum atl_code atl_machine_translate(struct atl_machine *machine, const char *sou
                                     Atoll__Storage__V1__ImportMetadata **ret_metadata, struct atl_error *err)
 {
     struct atl_arena *arena = machine->arena;
-    Atoll__Storage__V1__ImportMetadata *metadata = pb_storage_import_metadata_new(arena);
-    Atoll__Storage__V1__ImportSettings *settings = pb_storage_import_settings_new(arena);
+    auto metadata = pb_storage_import_metadata_new(arena);
+    auto settings = pb_storage_import_settings_new(arena);
     pb_storage_import_metadata_set_type(metadata, "vm");
     pb_storage_import_metadata_set_source(metadata, source);
     metadata->create_args = settings;

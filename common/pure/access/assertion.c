@@ -36,7 +36,7 @@ static void sign_bytes(const uint8_t *text, size_t size, const uint8_t *key, uin
 const uint8_t *atl_assertion_sign(const struct atl_assertion *assertion, const uint8_t key[ATL_KEY_SIZE],
                                   struct atl_arena *arena, size_t *ret_size)
 {
-    Atoll__Bus__V1__Assertion message = pb_bus_assertion();
+    auto message = pb_bus_assertion();
     pb_bus_assertion_set_user(&message, assertion->user);
     pb_bus_assertion_set_token(&message, assertion->token);
     pb_bus_assertion_set_node(&message, assertion->node);
@@ -50,7 +50,7 @@ const uint8_t *atl_assertion_sign(const struct atl_assertion *assertion, const u
         pb_bus_assertion_set_session(&message, assertion->session);
     pb_bus_assertion_set_nonce(&message, assertion->nonce, ATL_NONCE_SIZE);
 
-    Atoll__Bus__V1__SignedAssertion outer = pb_bus_signed_assertion();
+    auto outer = pb_bus_signed_assertion();
     uint8_t *inner = atl_arena_alloc(arena, atoll__bus__v1__assertion__get_packed_size(&message));
     pb_bus_signed_assertion_set_assertion(&outer, inner, atoll__bus__v1__assertion__pack(&message, inner));
     pb_bus_signed_assertion_set_signature(&outer, atl_arena_alloc(arena, ATL_SIGNATURE_SIZE),

@@ -35,7 +35,7 @@ struct atl_revision atl_revision_from_message(const Atoll__Bus__V1__Revision *me
 
 Atoll__Bus__V1__Revision atl_revision_to_message(struct atl_revision revision)
 {
-    Atoll__Bus__V1__Revision message = pb_bus_revision();
+    auto message = pb_bus_revision();
     pb_bus_revision_set_epoch(&message, revision.epoch);
     pb_bus_revision_set_number(&message, revision.number);
     return message;

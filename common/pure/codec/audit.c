@@ -68,7 +68,7 @@ static char *details_of(const struct atl_audited *request, struct atl_arena *are
 
 Atoll__Access__V1__AuditEntry *atl_audit_entry(const struct atl_audited *request, struct atl_arena *arena)
 {
-    Atoll__Access__V1__AuditEntry *entry = pb_access_audit_entry_new(arena);
+    auto entry = pb_access_audit_entry_new(arena);
     entry->user = clean_text(request->user, TEXT_BYTES_MAX, arena);
     entry->address = clean_text(request->address, TEXT_BYTES_MAX, arena);
     entry->action = clean_text(request->action ?: action_of(request, arena), TEXT_BYTES_MAX, arena);

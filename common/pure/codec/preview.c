@@ -185,7 +185,7 @@ static char *write_item_text(const struct atl_preview_item *item, struct atl_are
 void atl_preview_add(struct atl_preview *preview, enum atl_preview_part part, struct atl_preview_item item)
 {
     struct atl_arena *arena = preview->arena;
-    Atoll__Preview__V1__Item *added = pb_preview_item_new(arena);
+    auto added = pb_preview_item_new(arena);
     added->text = write_item_text(&item, arena);
     pb_preview_item_copy_code(added, arena, item.code);
     pb_preview_item_copy_name(added, arena, item.name);
@@ -218,7 +218,7 @@ void atl_preview_add_removed(struct atl_preview *preview, struct atl_preview_ite
 
 Atoll__Preview__V1__Preview *atl_preview_answer(const struct atl_preview *preview)
 {
-    Atoll__Preview__V1__Preview *answer = pb_preview_preview_new(preview->arena);
+    auto answer = pb_preview_preview_new(preview->arena);
     answer->lost = preview->parts[ATL_PREVIEW_LOST].items;
     answer->n_lost = preview->parts[ATL_PREVIEW_LOST].count;
     answer->recoverable = preview->parts[ATL_PREVIEW_RECOVERABLE].items;
@@ -236,7 +236,7 @@ Atoll__Preview__V1__Preview *atl_preview_refusal(const struct atl_error *error, 
 
     struct atl_coded coded = {0};
     const bool is_coded = atl_coding_read(error->coding, error->text, &coded);
-    Atoll__Preview__V1__Item *item = pb_preview_item_new(arena);
+    auto item = pb_preview_item_new(arena);
     pb_preview_item_copy_code(item, arena, is_coded ? coded.code : "refused");
     pb_preview_item_copy_text(item, arena, error->text);
     pb_preview_item_copy_name(item, arena, error->field[0] != '\0' ? error->field : NULL);
@@ -244,7 +244,7 @@ Atoll__Preview__V1__Preview *atl_preview_refusal(const struct atl_error *error, 
         pb_preview_item_add_values(
             item, arena, NULL,
             atl_arena_strndup(arena, error->text + coded.values[i].at, coded.values[i].length));
-    Atoll__Preview__V1__Preview *answer = pb_preview_preview_new(arena);
+    auto answer = pb_preview_preview_new(arena);
     pb_preview_preview_add_refusals(answer, arena, NULL, item);
     return answer;
 }

@@ -257,7 +257,7 @@ static void resolve_scope(const struct atl_linked_file *file, struct atl_referen
 
 static struct atl_record record_of_rule(const struct atl_fw_entry *entry, struct atl_arena *arena)
 {
-    Atoll__Firewall__V1__Rule *rule = pb_firewall_rule_new(arena);
+    auto rule = pb_firewall_rule_new(arena);
     pb_firewall_rule_set_type(rule, entry->rule[ATL_FW_TYPE]);
     pb_firewall_rule_set_action(rule, entry->rule[ATL_FW_ACTION]);
     pb_firewall_rule_set_iface(rule, entry->rule[ATL_FW_IFACE]);
@@ -268,7 +268,7 @@ static struct atl_record record_of_rule(const struct atl_fw_entry *entry, struct
 
 static struct atl_record record_of_member(const struct atl_fw_entry *entry, struct atl_arena *arena)
 {
-    Atoll__Firewall__V1__EntryRow *member = pb_firewall_entry_row_new(arena);
+    auto member = pb_firewall_entry_row_new(arena);
     pb_firewall_entry_row_set_cidr(member, entry->value);
     return (struct atl_record){.table = &atl_msg_firewall_v1_EntryRow, .message = &member->base};
 }
@@ -365,7 +365,7 @@ static void add_permissions(struct atl_linked_file *file, const struct atl_acl *
     static const char *const types[] = {
         [ATL_SUBJECT_USER] = "user", [ATL_SUBJECT_GROUP] = "group", [ATL_SUBJECT_TOKEN] = "token"};
     for (size_t i = 0; i < acl->rule_count; i++) {
-        Atoll__Access__V1__AclRow *row = pb_access_acl_row_new(file->arena);
+        auto row = pb_access_acl_row_new(file->arena);
         pb_access_acl_row_set_type(row, types[acl->rules[i].kind]);
         pb_access_acl_row_set_ugid(row, acl->rules[i].subject);
         pb_access_acl_row_set_roleid(row, acl->rules[i].role);
@@ -376,13 +376,13 @@ static void add_permissions(struct atl_linked_file *file, const struct atl_acl *
 static void add_members(struct atl_linked_file *file, const struct atl_acl *acl)
 {
     for (size_t i = 0; i < acl->group_count; i++) {
-        Atoll__Access__V1__GroupsRow *row = pb_access_groups_row_new(file->arena);
+        auto row = pb_access_groups_row_new(file->arena);
         row->users = atl_list_to_text(&acl->groups[i].members, file->arena);
         (void)atl_linked_file_define(file, ATL_OBJECT_GROUP, acl->groups[i].id);
         add_account(file, "group", acl->groups[i].id, &atl_msg_access_v1_GroupsRow, &row->base);
     }
     for (size_t i = 0; i < acl->pool_count; i++) {
-        Atoll__Pool__V1__UpdatePoolRequest *row = pb_pool_update_pool_request_new(file->arena);
+        auto row = pb_pool_update_pool_request_new(file->arena);
         row->vms = atl_list_to_text(&acl->pools[i].guests, file->arena);
         row->storage = atl_list_to_text(&acl->pools[i].storages, file->arena);
         (void)atl_linked_file_define(file, ATL_OBJECT_POOL, acl->pools[i].id);
@@ -394,7 +394,7 @@ static bool read_accounts(struct atl_linked_file *file, const char *bytes, size_
 {
     const struct atl_acl *acl = atl_acl_parse(bytes, size, file->arena, NULL);
     for (size_t i = 0; i < acl->user_count; i++) {
-        Atoll__Access__V1__UsersRow *row = pb_access_users_row_new(file->arena);
+        auto row = pb_access_users_row_new(file->arena);
         pb_access_users_row_set_userid(row, acl->users[i].id);
         (void)atl_linked_file_define(file, ATL_OBJECT_USER, acl->users[i].id);
         add_account(file, "user", acl->users[i].id, &atl_msg_access_v1_UsersRow, &row->base);

@@ -419,7 +419,7 @@ Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl
     if (here == record->n_volume)
         return NULL;
 
-    Atoll__Bin__V1__Record *part = pb_bin_record_new(arena);
+    auto part = pb_bin_record_new(arena);
     part->id = atl_arena_strdup(arena, id);
     atl_bin_set_state(part, ATL_BIN_REMOVING);
     part->type = record->type;

@@ -85,7 +85,7 @@ static void read_attributes(Atoll__Disk__V1__Smart *smart, struct json_object *r
     struct json_object *table = atl_json_get(root, "ata_smart_attributes");
     struct json_object *row = NULL;
     for (size_t i = 0; i < ATTRIBUTES_MAX && (row = atl_json_item(table, "table", i)) != NULL; i++) {
-        Atoll__Disk__V1__SmartAttribute *attribute = pb_disk_smart_attribute_new(arena);
+        auto attribute = pb_disk_smart_attribute_new(arena);
         const int64_t id = atl_json_number(row, "id");
         attribute->id = atl_arena_format(arena, "%" PRId64, id);
         pb_disk_smart_attribute_set_name(attribute, text_or(row, "name", "", arena));
@@ -122,7 +122,7 @@ Atoll__Disk__V1__Smart *atl_smart_read(const char *report, struct atl_arena *are
     ATL_JSON_AT_EXIT struct json_object *root = json_tokener_parse(report);
     struct json_object *status = atl_json_get(root, "smart_status");
     struct json_object *nvme = atl_json_get(root, "nvme_smart_health_information_log");
-    Atoll__Disk__V1__Smart *smart = pb_disk_smart_new(arena);
+    auto smart = pb_disk_smart_new(arena);
     pb_disk_smart_set_health(smart, "UNKNOWN");
     if (atl_json_get(status, "passed") != NULL)
         pb_disk_smart_set_health(smart, atl_json_number(status, "passed") != 0 ? "PASSED" : "FAILED");

@@ -91,7 +91,7 @@ Atoll__Backup__V1__RunSpec *backup_jobs_spec(const struct backup_agent *agent,
                                              const Atoll__Backup__V1__VzdumpSettings *settings,
                                              const char *job, struct atl_arena *arena)
 {
-    Atoll__Backup__V1__RunSpec *spec = pb_backup_run_spec_new(arena);
+    auto spec = pb_backup_run_spec_new(arena);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_warnings warnings = {.arena = arena, .file = DEFAULTS_FILE};
     struct atl_error error = {0};

@@ -51,7 +51,7 @@ static void *describe_job(struct atl_request *request, const struct atl_section 
         atl_request_warn(request, "job '%s' cannot run: %s", job->id, error.text);
     pb_backup_job_timing_set_enabled(job->timing, backup_job_is_enabled(job));
     if (strcmp(job->type, BACKUP_JOB_TEST) == 0) {
-        Atoll__Backup__V1__RestoreTest *test = pb_backup_restore_test_new(arena);
+        auto test = pb_backup_restore_test_new(arena);
         test->id = job->id;
         test->timing = job->timing;
         test->options = backup_message_convert(&atl_msg_backup_v1_JobEntry, job,
@@ -60,7 +60,7 @@ static void *describe_job(struct atl_request *request, const struct atl_section 
         test->next_run = next;
         return test;
     }
-    Atoll__Backup__V1__BackupJob *row = pb_backup_backup_job_new(arena);
+    auto row = pb_backup_backup_job_new(arena);
     const Atoll__Backup__V1__VzdumpSettings *settings = job->settings;
     row->id = job->id;
     row->type = job->type;
@@ -82,8 +82,8 @@ void backup_rpc_list_jobs(struct backup_jobs *jobs, struct atl_request *request,
     struct atl_arena *arena = atl_request_arena(request);
     const char *type = backup_jobs_type(request);
     bool lists_tests = strcmp(type, BACKUP_JOB_TEST) == 0;
-    Atoll__Backup__V1__BackupJobList backups = pb_backup_backup_job_list();
-    Atoll__Backup__V1__RestoreTestList tests = pb_backup_restore_test_list();
+    auto backups = pb_backup_backup_job_list();
+    auto tests = pb_backup_restore_test_list();
     struct atl_objects file = {0};
     size_t capacity = 0;
     if (!read_jobs(jobs, request, &file))
@@ -129,7 +129,7 @@ void backup_rpc_included_volumes(struct backup_jobs *jobs, struct atl_request *r
     struct atl_arena *arena = atl_request_arena(request);
     const Atoll__Backup__V1__JobEntry *job = (const void *)section->message;
     const struct backup_guests guests = backup_jobs_select(jobs->agent, job->settings->options, arena);
-    Atoll__Backup__V1__IncludedVolumes reply = pb_backup_included_volumes();
+    auto reply = pb_backup_included_volumes();
     size_t capacity = 0;
     for (size_t i = 0; i < guests.count; i++)
         if (is_on_node(job, &guests.items[i]) && may_see(jobs, request, &guests.items[i]))
@@ -162,7 +162,7 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
     struct atl_arena *arena = atl_request_arena(request);
     const struct backup_guests all = backup_jobs_guests(jobs->agent, arena);
     bool *covered = atl_arena_array(arena, bool, all.count + 1);
-    Atoll__Backup__V1__UncoveredGuests reply = pb_backup_uncovered_guests();
+    auto reply = pb_backup_uncovered_guests();
     size_t capacity = 0;
     for (size_t i = 0; i < file.count; i++) {
         const Atoll__Backup__V1__JobEntry *job = (const void *)file.items[i].message;
@@ -176,7 +176,7 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
         if ((covered[i] && omissions == NULL) || backup_guest_is_temporary(guest) ||
             !may_see(jobs, request, guest))
             continue;
-        Atoll__Backup__V1__UncoveredGuest *row = pb_backup_uncovered_guest_new(arena);
+        auto row = pb_backup_uncovered_guest_new(arena);
         pb_backup_uncovered_guest_set_vmid(row, guest->vmid);
         pb_backup_uncovered_guest_set_type(row, guest->kind);
         row->name = backup_guest_name(guest, arena);
@@ -189,7 +189,7 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
 static Atoll__Backup__V1__JobRun *describe_run(const Atoll__Backup__V1__JobEntry *job,
                                                const Atoll__Backup__V1__NodeRun *run, struct atl_arena *arena)
 {
-    Atoll__Backup__V1__JobRun *row = pb_backup_job_run_new(arena);
+    auto row = pb_backup_job_run_new(arena);
     row->id = job->id;
     row->type = job->type;
     row->node = run->node;
@@ -209,7 +209,7 @@ void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_objects file = {0};
-    Atoll__Backup__V1__JobRunList reply = pb_backup_job_run_list();
+    auto reply = pb_backup_job_run_list();
     size_t capacity = 0;
     if (!read_jobs(jobs, request, &file))
         return;
@@ -229,12 +229,12 @@ enum atl_code backup_rpc_analyze_schedule(struct backup_jobs *, struct atl_reque
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_calendar calendar;
     ATL_TRY(atl_calendar_parse(in->schedule, &calendar, err));
-    Atoll__Backup__V1__ScheduleEvents reply = pb_backup_schedule_events();
+    auto reply = pb_backup_schedule_events();
     int64_t at = in->has_starttime ? in->starttime : atl_clock_wall_seconds();
     size_t count = in->has_iterations ? in->iterations : 10;
     size_t capacity = 0;
     while (reply.n_entry < count && atl_calendar_next(&calendar, at, atl_zone_offset, &at)) {
-        Atoll__Backup__V1__ScheduleEvent *row = pb_backup_schedule_event_new(arena);
+        auto row = pb_backup_schedule_event_new(arena);
         char text[64] = "";
         struct tm parts;
         time_t when = (time_t)at;

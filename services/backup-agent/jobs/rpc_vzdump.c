@@ -248,7 +248,7 @@ static enum atl_code handle_defaults(struct backup_jobs *jobs, struct atl_reques
         for (size_t i = 0; i < spec->n_warning; i++)
             atl_request_warn(request, "%s", spec->warning[i]);
     }
-    Atoll__Backup__V1__VzdumpDefaults reply = pb_backup_vzdump_defaults();
+    auto reply = pb_backup_vzdump_defaults();
     reply.options = options;
     reply.fleecing =
         complete_object("fleecing", settings->fleecing, &atl_msg_backup_v1_FleecingObject, arena);

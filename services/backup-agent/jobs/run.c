@@ -223,7 +223,7 @@ static enum atl_code follow_task(struct backup_run *run, const struct atl_rpc *r
     bool ended = false;
     ATL_TRY(backup_run_call(run, rpc, input, &output, err));
     const Atoll__Task__V1__TaskRef *task = output;
-    Atoll__Backup__V1__FollowRequest request = pb_backup_follow_request();
+    auto request = pb_backup_follow_request();
     atl_ns answered = atl_clock_monotonic();
     const atl_ns grace_end = answered + SHUTDOWN_GRACE;
     request.upid = task->upid;
@@ -283,7 +283,7 @@ struct backup_guests backup_run_guests_of(const Atoll__Store__V1__ListReply *rep
 static enum atl_code read_guest(struct backup_run *run, uint32_t vmid, struct atl_error *err)
 {
     struct atl_arena *arena = &run->turn_arena;
-    Atoll__Store__V1__ListRequest request = pb_store_list_request();
+    auto request = pb_store_list_request();
     char *paths[] = {atl_arena_format(arena, "nodes/*/qemu-server/%" PRIu32 ".conf", vmid),
                      atl_arena_format(arena, "nodes/*/lxc/%" PRIu32 ".conf", vmid)};
     struct backup_guests found = {0};
@@ -452,7 +452,7 @@ static void send_mail(struct backup_run *run, const char *failure)
     const Atoll__Backup__V1__RunSpec *spec = run->spec;
     const char *node = atl_task_node(run->task);
     ATL_BUF_AT_EXIT struct atl_buf body = {0};
-    Atoll__Backup__V1__Mail mail = pb_backup_mail();
+    auto mail = pb_backup_mail();
     struct atl_error error = {0};
     mail.recipient = spec->recipient;
     mail.n_recipient = spec->n_recipient;

@@ -70,7 +70,7 @@ static void prepare_mail(struct backup_scheduler *scheduler, const Atoll__Backup
         backup_jobs_spec(scheduler->agent, job->settings, job->id, arena);
     if (spec->n_recipient == 0 && !spec->notifies)
         return;
-    Atoll__Backup__V1__Mail *mail = pb_backup_mail_new(arena);
+    auto mail = pb_backup_mail_new(arena);
     const char *body = atl_arena_format(arena, "Job: %s\nNode: %s\nResult: %s\nReason: %s\n", job->id, nodes,
                                         result, reason);
     for (size_t i = 0; i < spec->n_recipient; i++)

@@ -8,7 +8,7 @@
 
 static enum atl_code find_newest(struct backup_run *run, char **ret_volid, struct atl_error *err)
 {
-    Atoll__Backup__V1__ListBackupsRequest request = pb_backup_list_backups_request();
+    auto request = pb_backup_list_backups_request();
     const void *output = NULL;
     request.storage = run->options->storage;
     pb_backup_list_backups_request_set_vmid(&request, run->guest.vmid);
@@ -25,7 +25,7 @@ static enum atl_code find_newest(struct backup_run *run, char **ret_volid, struc
 
 static enum atl_code test_guest(struct backup_run *run, struct atl_buf *result, struct atl_error *err)
 {
-    Atoll__Backup__V1__TestRestoreRequest request = pb_backup_test_restore_request();
+    auto request = pb_backup_test_restore_request();
     pb_backup_test_restore_request_set_kind(&request, run->guest.kind);
     request.storage = run->spec->target_storage;
     request.timeout_seconds = run->spec->timeout_seconds;

@@ -33,7 +33,7 @@ static Atoll__Backup__V1__Hook *build_hook(const struct dump *dump)
 {
     struct backup_run *run = dump->run;
     struct atl_arena *arena = &run->turn_arena;
-    Atoll__Backup__V1__Hook *hook = pb_backup_hook_new(arena);
+    auto hook = pb_backup_hook_new(arena);
     const char *path = dump->place != NULL ? dump->place->path : NULL;
     const char *file = path != NULL ? strrchr(path, '/') : NULL;
     struct atl_archive_name name;
@@ -59,7 +59,7 @@ static Atoll__Backup__V1__Hook *build_hook(const struct dump *dump)
 
 static enum atl_code run_phase(const struct dump *dump, const char *phase, struct atl_error *err)
 {
-    Atoll__Backup__V1__HookRequest request = pb_backup_hook_request();
+    auto request = pb_backup_hook_request();
     if (dump->run->options->script == NULL)
         return ATL_OK;
     request.hook = build_hook(dump);
@@ -86,10 +86,10 @@ static enum atl_code plan_place(struct dump *dump, const char *kind,
                                 const Atoll__Backup__V1__GuestBackup *backup, struct atl_error *err)
 {
     struct atl_arena *arena = &dump->run->turn_arena;
-    Atoll__Backup__V1__PlanRequest request = pb_backup_plan_request();
+    auto request = pb_backup_plan_request();
     const void *output = NULL;
     if (backup->storage == NULL) {
-        Atoll__Backup__V1__BackupPlace *place = pb_backup_backup_place_new(arena);
+        auto place = pb_backup_backup_place_new(arena);
         struct tm local = {0};
         time_t when = (time_t)backup->time;
         (void)localtime_r(&when, &local);
@@ -113,7 +113,7 @@ static enum atl_code plan_place(struct dump *dump, const char *kind,
 /* A node outside a cluster has only the row of the node. */
 static enum atl_code read_cluster_name(struct backup_run *run, const char **ret_name, struct atl_error *err)
 {
-    Atoll__Cluster__V1__GetStatusRequest request = pb_cluster_get_status_request();
+    auto request = pb_cluster_get_status_request();
     const void *output = NULL;
     ATL_TRY(backup_run_call(run, &atl_rpc_cluster_v1_Cluster_GetStatus, &request.base, &output, err));
     const Atoll__Cluster__V1__GetStatusReply *reply = output;
@@ -127,7 +127,7 @@ static enum atl_code annotate(const struct dump *dump, struct atl_error *err)
     struct backup_run *run = dump->run;
     const char *template = run->options->notes_template;
     ATL_BUF_AT_EXIT struct atl_buf notes = {0};
-    Atoll__Backup__V1__AnnotateRequest request = pb_backup_annotate_request();
+    auto request = pb_backup_annotate_request();
     struct atl_param variables[] = {
         {"cluster", "standalone node"},
         {"guestname", run->name},
@@ -151,7 +151,7 @@ static enum atl_code annotate(const struct dump *dump, struct atl_error *err)
 
 static Atoll__Backup__V1__FinishFolderRequest folder_request(const struct dump *dump)
 {
-    Atoll__Backup__V1__FinishFolderRequest request = pb_backup_finish_folder_request();
+    auto request = pb_backup_finish_folder_request();
     request.backup = dump->request;
     pb_backup_finish_folder_request_set_kind(&request, dump->run->guest.kind);
     return request;
@@ -161,7 +161,7 @@ static enum atl_code prune(const struct dump *dump, struct atl_error *err)
 {
     struct backup_run *run = dump->run;
     char *retention = backup_settings_retention(run->spec->settings, &run->turn_arena);
-    Atoll__Backup__V1__PruneGuestRequest request = pb_backup_prune_guest_request();
+    auto request = pb_backup_prune_guest_request();
     const void *output = NULL;
     if (!run->options->remove || run->spec->pipe || (run->options->storage == NULL && retention == NULL))
         return ATL_OK;
@@ -191,7 +191,7 @@ static enum atl_code store_log(const struct dump *dump, struct atl_error *err)
         pb_backup_finish_folder_request_set_log(&folder, run->log.data, run->log.length);
         return backup_run_task(run, &atl_rpc_backup_v1_JobAssist_FinishFolder, &folder.base, err);
     }
-    Atoll__Backup__V1__AnnotateRequest request = pb_backup_annotate_request();
+    auto request = pb_backup_annotate_request();
     request.volid = dump->place->volid;
     pb_backup_annotate_request_set_log(&request, run->log.data, run->log.length);
     return backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_Annotate, &request.base, NULL, err);
@@ -289,8 +289,8 @@ static enum atl_code back_up_guest(struct backup_run *run, struct atl_buf *resul
 
 static enum atl_code report_claims_on(struct backup_run *run, const char *storage, struct atl_error *err)
 {
-    Atoll__Storage__V1__ListContentRequest content = pb_storage_list_content_request();
-    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    auto content = pb_storage_list_content_request();
+    auto list = pb_store_list_request();
     const void *output = NULL;
     pb_storage_list_content_request_set_node(&content, atl_task_node(run->task));
     pb_storage_list_content_request_set_storage(&content, storage);

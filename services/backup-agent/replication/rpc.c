@@ -52,7 +52,7 @@ static struct backup_replication_job *open_own_job(struct backup_agent *agent, s
 static Atoll__Replication__V1__Job *describe_job(const struct backup_replication_job *job,
                                                  struct atl_arena *arena)
 {
-    Atoll__Replication__V1__Job *row = pb_replication_job_new(arena);
+    auto row = pb_replication_job_new(arena);
     row->id = job->section->id;
     row->type = job->section->type;
     row->target = job->section->target;
@@ -69,7 +69,7 @@ static enum atl_code handle_list(struct backup_replication *replication, struct 
 {
     struct backup_agent *agent = replication->agent;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Replication__V1__ListJobsReply reply = pb_replication_list_jobs_reply();
+    auto reply = pb_replication_list_jobs_reply();
     struct backup_replication_view view;
     size_t capacity = 0;
     ATL_TRY(backup_replication_view_read(agent, arena, &view, err));
@@ -181,7 +181,7 @@ static void handle_create(struct backup_replication *replication, struct atl_req
 {
     struct backup_agent *agent = replication->agent;
     struct create_op *op = atl_arena_new(atl_request_arena(request), struct create_op);
-    Atoll__Replication__V1__CheckGuestRequest query = pb_replication_check_guest_request();
+    auto query = pb_replication_check_guest_request();
     struct backup_replication_view view;
     const char *node = NULL;
     *op = (struct create_op){request, in, replication};
@@ -253,7 +253,7 @@ static Atoll__Replication__V1__JobStatus *describe_status(const struct backup_re
                                                           const struct backup_replication_view *view,
                                                           const struct backup_replication_job *job)
 {
-    Atoll__Replication__V1__JobStatus *row = pb_replication_job_status_new(view->arena);
+    auto row = pb_replication_job_status_new(view->arena);
     const Atoll__Replication__V1__JobState *state = backup_replication_state(view, job);
     const struct backup_replication_guest *guest = backup_replication_guest(view, job->vmid);
     int64_t next = 0;
@@ -277,7 +277,7 @@ static enum atl_code handle_list_status(struct backup_replication *replication, 
                                         struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Replication__V1__ListStatusReply reply = pb_replication_list_status_reply();
+    auto reply = pb_replication_list_status_reply();
     struct backup_replication_view view;
     size_t capacity = 0;
     ATL_TRY(backup_replication_view_read(replication->agent, arena, &view, err));
@@ -305,7 +305,7 @@ static void handle_status(struct backup_replication *replication, struct atl_req
 static void handle_schedule_now(struct backup_replication *replication, struct atl_request *request,
                                 const Atoll__Replication__V1__NodeJobRequest *params)
 {
-    Atoll__Replication__V1__ScheduleNowReply reply = pb_replication_schedule_now_reply();
+    auto reply = pb_replication_schedule_now_reply();
     struct backup_replication_view view;
     if (open_own_job(replication->agent, request, params->id, "VM.Replicate", &view) == NULL)
         return;
@@ -326,7 +326,7 @@ static void on_log(const struct atl_reply *answer, void *user)
     const struct log_op *op = user;
     const Atoll__Replication__V1__RunStatus *status = (const void *)answer->output;
     struct atl_arena *arena = atl_request_arena(op->request);
-    Atoll__Replication__V1__ReadLogReply reply = pb_replication_read_log_reply();
+    auto reply = pb_replication_read_log_reply();
     size_t total = answer->code == ATL_OK ? status->n_log : 0;
     size_t capacity = 0;
     if (answer->code != ATL_OK && answer->code != ATL_E_ABSENT) {
@@ -335,7 +335,7 @@ static void on_log(const struct atl_reply *answer, void *user)
     }
     for (size_t i = op->params->start;
          i < total && (op->params->limit == 0 || reply.n_line < op->params->limit); i++) {
-        Atoll__Replication__V1__LogLine *line = pb_replication_log_line_new(arena);
+        auto line = pb_replication_log_line_new(arena);
         pb_replication_log_line_set_n(line, (uint32_t)i + 1);
         line->t = status->log[i];
         pb_replication_read_log_reply_add_line(&reply, arena, &capacity, line);
@@ -351,7 +351,7 @@ static void handle_log(struct backup_replication *replication, struct atl_reques
     struct backup_agent *agent = replication->agent;
     struct atl_arena *arena = atl_request_arena(request);
     struct log_op *op = atl_arena_new(arena, struct log_op);
-    Atoll__Replication__V1__GetRunRequest query = pb_replication_get_run_request();
+    auto query = pb_replication_get_run_request();
     struct backup_replication_view view;
     *op = (struct log_op){request, in};
     bool audits_node =

@@ -186,7 +186,7 @@ static void on_started(const struct atl_reply *reply, void *user)
 
 static void poll_run(struct backup_replication_run *run)
 {
-    Atoll__Replication__V1__GetRunRequest request = pb_replication_get_run_request();
+    auto request = pb_replication_get_run_request();
     request.job = run->id;
     run->phase = CALLING;
     (void)atl_bus_call(run->replication->agent->bus, &atl_rpc_replication_v1_ReplicaRuns_Get, &request.base,
@@ -210,7 +210,7 @@ static void start_run(struct backup_replication *replication, const struct backu
 {
     const Atoll__Replication__V1__Settings *settings = job->section->settings;
     struct backup_replication_run *run = get_run(replication, job->section->id);
-    Atoll__Replication__V1__Run request = pb_replication_run();
+    auto request = pb_replication_run();
     free(run->target);
     run->target = atl_strdup(job->section->target);
     run->vmid = job->vmid;
@@ -364,7 +364,7 @@ static void follow_guests(struct repair *repair, int64_t now)
             continue;
         /* After a migration the old node may still be busy with the guest, so the job waits for its schedule.
          */
-        Atoll__Replication__V1__JobState reversed = pb_replication_job_state();
+        auto reversed = pb_replication_job_state();
         reversed.target = job->section->target;
         pb_replication_job_state_set_last_try(&reversed, now);
         backup_replication_put_state(view, job->section->id, &reversed, repair->txn);

@@ -228,7 +228,7 @@ Atoll__Datastore__V1__Server *backup_listener_describe(const struct backup_store
 {
     const struct backup_listener *listener = stores->listener;
     const Atoll__Datastore__V1__Listen *listen = stores->file->listen;
-    Atoll__Datastore__V1__Server *server = pb_datastore_server_new(arena);
+    auto server = pb_datastore_server_new(arena);
     server->listen = pb_datastore_listen_new(arena);
     pb_datastore_listen_copy_address(server->listen, arena, listen->address);
     pb_datastore_listen_set_port(server->listen, listen->has_port ? listen->port : BACKUP_DEFAULT_PORT);

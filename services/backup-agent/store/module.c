@@ -74,7 +74,7 @@ enum atl_code backup_stores_save(struct backup_stores *stores, const Atoll__Data
 void backup_stores_answer(struct backup_stores *stores, struct atl_request *request,
                           const Atoll__Datastore__V1__StoresFile *draft, struct atl_error *error)
 {
-    Atoll__Task__V1__Nothing nothing = pb_task_nothing();
+    auto nothing = pb_task_nothing();
     bool is_saved = error->code == ATL_OK && backup_stores_save(stores, draft, error) == ATL_OK;
     backup_listener_follow(stores);
     if (is_saved)

@@ -9,7 +9,7 @@ enum { ENDPOINTS_MAX = 64 };
 static enum atl_code list_endpoints(struct backup_stores *stores, struct atl_request *request,
                                     const Atoll__Datastore__V1__NodeRequest *, struct atl_error *err)
 {
-    Atoll__Datastore__V1__EndpointsReply reply = pb_datastore_endpoints_reply();
+    auto reply = pb_datastore_endpoints_reply();
     if (stores->file_error.code != ATL_OK)
         return atl_fail_from(err, &stores->file_error, "%s", stores->file_error.text);
     for (size_t i = 0; i < stores->file->n_accounts; i++)
@@ -38,7 +38,7 @@ static enum atl_code create_endpoint(struct backup_stores *stores, struct atl_re
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
-    Atoll__Datastore__V1__Account *account = pb_datastore_account_new(arena);
+    auto account = pb_datastore_account_new(arena);
     if (backup_s3_find_account(draft, in->id) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "id", "S3 endpoint '%s' already exists", in->id);
     if (draft->n_accounts >= ENDPOINTS_MAX)

@@ -31,7 +31,7 @@ static void add_stores(Atoll__Datastore__V1__Admission *reply, const Atoll__Data
 {
     size_t capacity = 0;
     for (size_t i = 0; i < file->n_stores; i++) {
-        Atoll__Datastore__V1__AdmittedStore *admitted = pb_datastore_admitted_store_new(arena);
+        auto admitted = pb_datastore_admitted_store_new(arena);
         admitted->store = file->stores[i];
         if (!backup_rights_collect(subject, admitted, arena))
             continue;
@@ -66,7 +66,7 @@ static void reply_admission(const struct login_op *op)
         atl_request_fail(op->request, &error, NULL);
         return;
     }
-    Atoll__Datastore__V1__Admission reply = pb_datastore_admission();
+    auto reply = pb_datastore_admission();
     pb_datastore_admission_set_user(&reply, subject.token ?: subject.user);
     pb_datastore_admission_set_assertion(&reply, op->assertion.data, op->assertion.len);
     pb_datastore_admission_set_audits_node(
@@ -121,7 +121,7 @@ static void handle_admit(struct backup_stores *stores, struct atl_request *reque
                          const Atoll__Datastore__V1__AdmitRequest *params)
 {
     struct login_op *op = new_op(stores, request, params->pid);
-    Atoll__Store__V1__AuthenticateRequest question = pb_store_authenticate_request();
+    auto question = pb_store_authenticate_request();
     question.token = params->token;
     question.ticket = params->ticket;
     question.csrf = params->csrf;
@@ -166,7 +166,7 @@ static void on_logged_in(const struct atl_reply *reply, void *user)
         atl_request_fail(op->request, &error, NULL);
         return;
     }
-    Atoll__Datastore__V1__Ticket ticket = pb_datastore_ticket();
+    auto ticket = pb_datastore_ticket();
     ticket.username = output->username;
     ticket.ticket = output->ticket;
     ticket.csrf = output->csrfpreventiontoken;
@@ -194,7 +194,7 @@ static void begin_login(struct atl_request *request, bool cancelled, void *user)
         atl_request_fail(request, &error, NULL);
         return;
     }
-    Atoll__Access__V1__LoginRequest login = pb_access_login_request();
+    auto login = pb_access_login_request();
     pb_access_login_request_set_username(&login, op->user);
     pb_access_login_request_set_password(&login, op->password);
     op->stores->logins++;
@@ -234,7 +234,7 @@ static enum atl_code handle_start_job(struct backup_stores *stores, struct atl_r
                                       const Atoll__Datastore__V1__StartJobRequest *params,
                                       struct atl_error *err)
 {
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     if (params->sync != NULL && check_sync(stores, params, atl_request_arena(request), err) != ATL_OK)
         return err->code;
     job.store = backup_stores_need(stores->file, request, params->store);

@@ -32,8 +32,8 @@ static void plan_storage(const struct backup_stores *stores, struct atl_request 
 static void handle_create(struct backup_stores *stores, struct atl_request *request,
                           const Atoll__Datastore__V1__CreateRequest *params)
 {
-    Atoll__Datastore__V1__Store store = pb_datastore_store();
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto store = pb_datastore_store();
+    auto job = pb_datastore_job();
     struct atl_error error = stores->file_error;
     size_t length = strlen(params->path);
     while (length > 1 && params->path[length - 1] == '/')
@@ -61,7 +61,7 @@ static void handle_create(struct backup_stores *stores, struct atl_request *requ
 static void handle_connect(struct backup_stores *stores, struct atl_request *request,
                            const Atoll__Datastore__V1__ConnectRequest *params)
 {
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     job.store = backup_stores_need(stores->file, request, params->store);
     if (job.store == NULL)
         return;
@@ -152,14 +152,14 @@ static void start_job(struct backup_stores *stores, struct atl_request *request,
 static void handle_collect(struct backup_stores *stores, struct atl_request *request,
                            const Atoll__Datastore__V1__StoreRequest *in)
 {
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     start_job(stores, request, in->store, &job);
 }
 
 static void handle_refresh(struct backup_stores *stores, struct atl_request *request,
                            const Atoll__Datastore__V1__StoreRequest *in)
 {
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     pb_datastore_job_set_refresh(&job, true);
     start_job(stores, request, in->store, &job);
 }
@@ -168,7 +168,7 @@ static void handle_verify(struct backup_stores *stores, struct atl_request *requ
                           const Atoll__Datastore__V1__VerifyRequest *in)
 {
     Atoll__Datastore__V1__VerifyRequest params = *in;
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     job.verify = &params;
     start_job(stores, request, params.store, &job);
 }
@@ -177,7 +177,7 @@ static void handle_prune(struct backup_stores *stores, struct atl_request *reque
                          const Atoll__Datastore__V1__PruneRequest *in)
 {
     Atoll__Datastore__V1__PruneRequest params = *in;
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     job.prune = &params;
     start_job(stores, request, params.store, &job);
 }
@@ -186,7 +186,7 @@ static void handle_delete_snapshots(struct backup_stores *stores, struct atl_req
                                     const Atoll__Datastore__V1__DeleteSnapshotsRequest *in)
 {
     Atoll__Datastore__V1__DeleteSnapshotsRequest params = *in;
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     struct atl_error error = {0};
     job.deletion = &params;
     job.store = backup_stores_need(stores->file, request, params.store);
@@ -206,7 +206,7 @@ static enum atl_code handle_change_owner(struct backup_stores *stores, struct at
                                          struct atl_error *err)
 {
     Atoll__Datastore__V1__ChangeOwnerRequest params = *in;
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     job.change_owner = &params;
     if (atl_userid_valid(params.owner) || atl_tokenid_valid(params.owner)) {
         start_job(stores, request, params.store, &job);

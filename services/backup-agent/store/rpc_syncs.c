@@ -27,7 +27,7 @@ static Atoll__Datastore__V1__Sync *need_sync(const Atoll__Datastore__V1__StoresF
 void backup_handle_list_syncs(struct backup_stores *stores, struct atl_request *request,
                               const Atoll__Datastore__V1__StoreRequest *params)
 {
-    Atoll__Datastore__V1__SyncsReply reply = pb_datastore_syncs_reply();
+    auto reply = pb_datastore_syncs_reply();
     size_t capacity = 0;
     backup_schedule_refresh(stores);
     if (backup_stores_need(stores->file, request, params->store) == NULL)
@@ -59,7 +59,7 @@ static bool check_new_sync(const struct backup_stores *stores, struct atl_reques
                            Atoll__Datastore__V1__Sync *sync)
 {
     const Atoll__Datastore__V1__StoresFile *file = stores->file;
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     struct atl_error error = {0};
     job.sync = sync;
     job.store = backup_stores_need(file, request, sync->store);
@@ -92,7 +92,7 @@ static void add_sync(struct backup_stores *stores, struct atl_request *request,
 void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
                                const Atoll__Datastore__V1__CreateSyncRequest *params)
 {
-    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
+    auto sync = pb_datastore_sync();
     sync.id = params->id;
     sync.store = params->store;
     sync.remote = params->remote;
@@ -134,8 +134,8 @@ static void give_next_key(struct bucket_sync_op *op)
         add_sync(op->stores, op->request, &op->sync);
         return;
     }
-    Atoll__Storage__V1__UpdateRequest update = pb_storage_update_request();
-    Atoll__Storage__V1__Config config = pb_storage_config();
+    auto update = pb_storage_update_request();
+    auto config = pb_storage_config();
     pb_storage_update_request_set_storage(&update, op->storages.items[--op->storages.count]);
     pb_storage_config_set_encryption_key(&config, "autogen");
     update.config = &config;
@@ -210,7 +210,7 @@ void backup_handle_delete_sync(struct backup_stores *stores, struct atl_request 
 void backup_handle_run_sync(struct backup_stores *stores, struct atl_request *request,
                             const Atoll__Datastore__V1__SyncRequest *params)
 {
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     job.store = backup_find_store(stores->file, params->store);
     job.sync = need_sync(stores->file, request, params->store, params->id);
     if (job.sync != NULL)

@@ -262,7 +262,7 @@ static bool start_if_due(struct backup_stores *stores, const Atoll__Datastore__V
 static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V1__Store *store)
 {
     const Atoll__Datastore__V1__Settings *settings = store->settings;
-    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    auto job = pb_datastore_job();
     job.store = store;
     pb_datastore_job_set_refresh(&job, backup_is_read_only(store));
     size_t started =
@@ -271,7 +271,7 @@ static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V
             : start_if_due(stores, &job, settings->gc_schedule, has_ripe_garbage(stores, store));
     job.refresh = false;
 
-    Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
+    auto verify = pb_datastore_verify_request();
     uint32_t days = settings->has_reverify_days ? settings->reverify_days : REVERIFY_DAYS_DEFAULT;
     pb_datastore_verify_request_set_node(&verify, stores->agent->node);
     pb_datastore_verify_request_set_ignore_verified(&verify, days > 0);
@@ -280,7 +280,7 @@ static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V
     job.verify = &verify;
     started += start_if_due(stores, &job, backup_verify_schedule(store), false);
 
-    Atoll__Datastore__V1__PruneRequest prune = pb_datastore_prune_request();
+    auto prune = pb_datastore_prune_request();
     prune.node = verify.node;
     prune.store = store->store;
     job.verify = NULL;
@@ -297,7 +297,7 @@ int64_t backup_schedule_pass(int64_t, void *user)
     for (size_t i = 0; i < stores->file->n_stores; i++)
         started += start_store_jobs(stores, stores->file->stores[i]);
     for (size_t i = 0; i < stores->file->n_syncs; i++) {
-        Atoll__Datastore__V1__Job job = pb_datastore_job();
+        auto job = pb_datastore_job();
         job.sync = stores->file->syncs[i];
         job.store = backup_find_store(stores->file, job.sync->store);
         started += start_if_due(stores, &job, job.sync->settings->schedule, false);

@@ -37,7 +37,7 @@ Atoll__Ceph__V1__Command *ceph_command(struct atl_arena *arena, const char *pref
                                        const struct ceph_argument *arguments)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    Atoll__Ceph__V1__Command *command = pb_ceph_command_new(arena);
+    auto command = pb_ceph_command_new(arena);
     atl_json_add(&out, "{'prefix':'%s'", prefix);
     for (const struct ceph_argument *at = arguments; at->key != NULL; at++) {
         if (at->text == NULL && at->json == NULL && at->words == NULL)

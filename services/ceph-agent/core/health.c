@@ -91,7 +91,7 @@ struct examiner {
 static Atoll__Ceph__V1__Finding *add(struct examiner *examiner, const char *summary,
                                      const struct advice *advice)
 {
-    Atoll__Ceph__V1__Finding *finding = pb_ceph_finding_new(examiner->arena);
+    auto finding = pb_ceph_finding_new(examiner->arena);
     pb_ceph_finding_set_severity(finding, "warning");
     pb_ceph_finding_copy_summary(finding, examiner->arena, summary);
     finding->code = atl_arena_strndup(examiner->arena, advice->codes, strcspn(advice->codes, ","));

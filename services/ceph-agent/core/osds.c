@@ -53,7 +53,7 @@ static void add_metadata(struct atl_arena *arena, json_object *metadata, Atoll__
 static Atoll__Ceph__V1__Osd *describe(struct atl_arena *arena, const struct indexes *indexes,
                                       json_object *osd)
 {
-    Atoll__Ceph__V1__Osd *row = pb_ceph_osd_new(arena);
+    auto row = pb_ceph_osd_new(arena);
     const char *id = id_of(atl_json_get(osd, "osd"));
     json_object *node = atl_json_get(indexes->nodes, id);
     json_object *usage = atl_json_get(indexes->usage, id);
@@ -80,7 +80,7 @@ static Atoll__Ceph__V1__Osd *describe(struct atl_arena *arena, const struct inde
 Atoll__Ceph__V1__OsdList *ceph_list_osds(const struct ceph_state *state)
 {
     ATL_CLEANUP(indexes_done) struct indexes indexes = make_indexes(state);
-    Atoll__Ceph__V1__OsdList *list = pb_ceph_osd_list_new(state->arena);
+    auto list = pb_ceph_osd_list_new(state->arena);
     json_object *osds = ceph_state_get(state, CEPH_OSD_MAP, "osds");
     for (size_t i = 0, capacity = 0; i < atl_json_length(osds); i++)
         pb_ceph_osd_list_add_entry(list, state->arena, &capacity,
@@ -181,7 +181,7 @@ static void add_device(const struct ceph_state *state, json_object *metadata, co
                        const char *role, Atoll__Ceph__V1__OsdDetails *details)
 {
     struct atl_arena *arena = state->arena;
-    Atoll__Ceph__V1__OsdDevice *device = pb_ceph_osd_device_new(arena);
+    auto device = pb_ceph_osd_device_new(arena);
     pb_ceph_osd_device_set_device(device, role);
     device->dev_node = ceph_copy(state, metadata, atl_arena_format(arena, "%s_dev_node", prefix));
     device->physical_device = ceph_copy(state, metadata, atl_arena_format(arena, "%s_devices", prefix));
@@ -204,7 +204,7 @@ void *ceph_view_osd(const struct ceph_state *state, const void *input, struct at
         return NULL;
     }
 
-    Atoll__Ceph__V1__OsdDetails *details = pb_ceph_osd_details_new(state->arena);
+    auto details = pb_ceph_osd_details_new(state->arena);
     Atoll__Ceph__V1__OsdProcess *osd = details->osd = pb_ceph_osd_process_new(state->arena);
     pb_ceph_osd_process_set_id(osd, id);
     osd->hostname = ceph_copy(state, metadata, "hostname");

@@ -18,7 +18,7 @@ static json_object *usage_of(const struct ceph_state *state, json_object *pool)
 
 static Atoll__Ceph__V1__Pool *describe(const struct ceph_state *state, json_object *pool)
 {
-    Atoll__Ceph__V1__Pool *row = pb_ceph_pool_new(state->arena);
+    auto row = pb_ceph_pool_new(state->arena);
     json_object *options = atl_json_get(pool, "options");
     json_object *usage = usage_of(state, pool);
     json_object *scaler =
@@ -51,7 +51,7 @@ static Atoll__Ceph__V1__Pool *describe(const struct ceph_state *state, json_obje
 
 void *ceph_view_pools(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    Atoll__Ceph__V1__PoolList *list = pb_ceph_pool_list_new(state->arena);
+    auto list = pb_ceph_pool_list_new(state->arena);
     json_object *pools = ceph_state_get(state, CEPH_OSD_MAP, "pools");
     for (size_t i = 0, capacity = 0; i < atl_json_length(pools); i++)
         pb_ceph_pool_list_add_entry(list, state->arena, &capacity, describe(state, atl_json_at(pools, i)));
@@ -60,7 +60,7 @@ void *ceph_view_pools(const struct ceph_state *state, const void *, struct atl_e
 
 static Atoll__Ceph__V1__PoolSettings *settings_of(const Atoll__Ceph__V1__Pool *row, struct atl_arena *arena)
 {
-    Atoll__Ceph__V1__PoolSettings *settings = pb_ceph_pool_settings_new(arena);
+    auto settings = pb_ceph_pool_settings_new(arena);
     pb_ceph_pool_settings_set_size(settings, row->size);
     pb_ceph_pool_settings_set_min_size(settings, row->min_size);
     pb_ceph_pool_settings_set_pg_num(settings, row->pg_num);
@@ -100,7 +100,7 @@ void *ceph_view_pool(const struct ceph_state *state, const void *input, struct a
     }
 
     const Atoll__Ceph__V1__Pool *row = describe(state, pool);
-    Atoll__Ceph__V1__PoolStatus *status = pb_ceph_pool_status_new(arena);
+    auto status = pb_ceph_pool_status_new(arena);
     json_object *uses = atl_json_member(pool, "application_metadata", json_type_object);
     status->name = row->pool_name;
     status->settings = settings_of(row, arena);
@@ -120,7 +120,7 @@ void *ceph_view_pool(const struct ceph_state *state, const void *input, struct a
 
 static Atoll__Ceph__V1__Rule *describe_rule(const struct ceph_state *state, json_object *rule)
 {
-    Atoll__Ceph__V1__Rule *row = pb_ceph_rule_new(state->arena);
+    auto row = pb_ceph_rule_new(state->arena);
     json_object *step = NULL;
     row->name = ceph_copy(state, rule, "rule_name");
     pb_ceph_rule_set_type(row, atl_json_number(rule, "type") == ERASURE ? "erasure" : "replicated");
@@ -181,7 +181,7 @@ const char *ceph_pool_shortage(const struct ceph_state *state, const char *name)
 
 void *ceph_view_rules(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    Atoll__Ceph__V1__Rules *list = pb_ceph_rules_new(state->arena);
+    auto list = pb_ceph_rules_new(state->arena);
     json_object *rules = state->reports[CEPH_RULES];
     for (size_t i = 0, capacity = 0; i < atl_json_length(rules); i++)
         pb_ceph_rules_add_entry(list, state->arena, &capacity, describe_rule(state, atl_json_at(rules, i)));
@@ -190,7 +190,7 @@ void *ceph_view_rules(const struct ceph_state *state, const void *, struct atl_e
 
 static Atoll__Ceph__V1__FileSystem *describe_file_system(const struct ceph_state *state, json_object *map)
 {
-    Atoll__Ceph__V1__FileSystem *row = pb_ceph_file_system_new(state->arena);
+    auto row = pb_ceph_file_system_new(state->arena);
     json_object *pools = ceph_state_get(state, CEPH_OSD_MAP, "pools");
     json_object *id = NULL;
     row->name = ceph_copy(state, map, "fs_name");
@@ -208,7 +208,7 @@ static Atoll__Ceph__V1__FileSystem *describe_file_system(const struct ceph_state
 
 void *ceph_view_file_systems(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    Atoll__Ceph__V1__FileSystems *list = pb_ceph_file_systems_new(state->arena);
+    auto list = pb_ceph_file_systems_new(state->arena);
     json_object *all = ceph_state_get(state, CEPH_FS_MAP, "filesystems");
     for (size_t i = 0, capacity = 0; i < atl_json_length(all); i++)
         pb_ceph_file_systems_add_entry(

@@ -17,9 +17,9 @@ static bool is_set(const struct ceph_state *state, const char *flag)
 
 void *ceph_view_flags(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    Atoll__Ceph__V1__Flags *list = pb_ceph_flags_new(state->arena);
+    auto list = pb_ceph_flags_new(state->arena);
     for (size_t i = 0; i < flags->count; i++) {
-        Atoll__Ceph__V1__Flag *row = pb_ceph_flag_new(state->arena);
+        auto row = pb_ceph_flag_new(state->arena);
         pb_ceph_flag_set_name(row, flags->fields[i].name);
         pb_ceph_flag_set_description(row, flags->fields[i].summary);
         pb_ceph_flag_set_value(row, is_set(state, row->name));
@@ -30,7 +30,7 @@ void *ceph_view_flags(const struct ceph_state *state, const void *, struct atl_e
 
 void *ceph_view_flag(const struct ceph_state *state, const void *input, struct atl_error *)
 {
-    Atoll__Ceph__V1__FlagValue *answer = pb_ceph_flag_value_new(state->arena);
+    auto answer = pb_ceph_flag_value_new(state->arena);
     pb_ceph_flag_value_set_value(answer, is_set(state, ((const Atoll__Ceph__V1__FlagRequest *)input)->flag));
     return answer;
 }
@@ -54,10 +54,10 @@ static const char *show_value(const struct ceph_state *state, const char *name, 
 
 void *ceph_view_settings(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    Atoll__Ceph__V1__Settings *list = pb_ceph_settings_new(state->arena);
+    auto list = pb_ceph_settings_new(state->arena);
     for (size_t i = 0, capacity = 0; i < atl_json_length(state->reports[CEPH_CONFIG]); i++) {
         json_object *item = atl_json_at(state->reports[CEPH_CONFIG], i);
-        Atoll__Ceph__V1__Setting *row = pb_ceph_setting_new(state->arena);
+        auto row = pb_ceph_setting_new(state->arena);
         row->section = ceph_copy(state, item, "section");
         row->name = ceph_copy(state, item, "name");
         pb_ceph_setting_copy_value(row, state->arena,
@@ -112,7 +112,7 @@ void *ceph_view_values(const struct ceph_state *state, const void *input, struct
 
 void *ceph_view_file(const struct ceph_state *state, const void *, struct atl_error *)
 {
-    Atoll__Ceph__V1__Text *answer = pb_ceph_text_new(state->arena);
+    auto answer = pb_ceph_text_new(state->arena);
     pb_ceph_text_set_text(answer,
                           state->shows_secrets ? state->conf : ceph_conf_mask(state->conf, state->arena));
     return answer;

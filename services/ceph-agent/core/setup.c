@@ -36,7 +36,7 @@ struct planner {
 static Atoll__Ceph__V1__Step *add_step(struct planner *planner, const char *action, const char *node,
                                        bool is_done, const char *text)
 {
-    Atoll__Ceph__V1__Step *step = pb_ceph_step_new(planner->arena);
+    auto step = pb_ceph_step_new(planner->arena);
     pb_ceph_step_set_action(step, action);
     pb_ceph_step_set_node(step, node);
     pb_ceph_step_set_done(step, is_done);

@@ -10,7 +10,7 @@ static void put(json_object *object, const char *key, json_object *value)
 
 Atoll__Ceph__V1__Json *ceph_answer_json(const struct ceph_state *state, json_object *object)
 {
-    Atoll__Ceph__V1__Json *answer = pb_ceph_json_new(state->arena);
+    auto answer = pb_ceph_json_new(state->arena);
     answer->data = ceph_json(state, object);
     atl_json_free(&object);
     return answer;
@@ -147,7 +147,7 @@ static void add_figures(const struct ceph_state *state, Atoll__Ceph__V1__Overvie
 
 void *ceph_view_overview(const struct ceph_state *state, const void *input, struct atl_error *err)
 {
-    Atoll__Ceph__V1__Overview *view = pb_ceph_overview_new(state->arena);
+    auto view = pb_ceph_overview_new(state->arena);
     const Atoll__Ceph__V1__Findings *findings = ceph_view_health(state, input, err);
     view->findings = findings->entry;
     view->n_findings = findings->n_entry;

@@ -142,7 +142,7 @@ static enum atl_code ask_safety(struct atl_oneshot *call, const Atoll__Ceph__V1_
 {
     static const char *const kinds[] = {"osd", "mon", "mds"};
     CEPH_CLIENT_AT_EXIT struct ceph_client ceph = {0};
-    Atoll__Ceph__V1__Safety *safety = pb_ceph_safety_new(call->arena);
+    auto safety = pb_ceph_safety_new(call->arena);
     const bool destroys = strcmp(in->action, "destroy") == 0;
     ATL_TRY(ceph_open(&ceph, call, err));
     call->output = &safety->base;

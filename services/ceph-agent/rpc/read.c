@@ -79,7 +79,7 @@ static enum atl_code show_crush(struct atl_oneshot *call, const Atoll__Ceph__V1_
     ATL_TRY(ceph_open(&ceph, call, err));
     ATL_TRY(ask_node(&ceph, ATL_CEPH_CRUSH, NULL, &report, err));
 
-    Atoll__Ceph__V1__Text *answer = pb_ceph_text_new(call->arena);
+    auto answer = pb_ceph_text_new(call->arena);
     answer->text = report->text;
     call->output = &answer->base;
     return ATL_OK;
@@ -94,13 +94,13 @@ static enum atl_code show_log(struct atl_oneshot *call, const Atoll__Ceph__V1__L
     ATL_TRY(ask_node(&ceph, ATL_CEPH_LOG, NULL, &report, err));
 
     const uint64_t limit = in->has_limit ? in->limit : LOG_LINES;
-    Atoll__Ceph__V1__Log *log = pb_ceph_log_new(call->arena);
+    auto log = pb_ceph_log_new(call->arena);
     size_t capacity = 0;
     pb_ceph_log_set_total(log, 0);
     for (char *rest = report->text, *text = NULL; (text = strsep(&rest, "\n")) != NULL;) {
         if (text[0] == '\0' || ++log->total <= in->start || (limit != 0 && log->n_entry == limit))
             continue;
-        Atoll__Ceph__V1__LogLine *line = pb_ceph_log_line_new(call->arena);
+        auto line = pb_ceph_log_line_new(call->arena);
         line->t = text;
         pb_ceph_log_line_set_n(line, log->total);
         pb_ceph_log_add_entry(log, call->arena, &capacity, line);
@@ -124,7 +124,7 @@ static enum atl_code show_releases(struct atl_oneshot *call, const Atoll__Ceph__
         return ATL_OK;
 
     const unsigned long at = strtoul(version, NULL, 10) - OLDEST;
-    Atoll__Ceph__V1__Release *release = pb_ceph_release_new(call->arena);
+    auto release = pb_ceph_release_new(call->arena);
     pb_ceph_release_set_release(release, at < ATL_COUNT(names) ? names[at] : "unknown");
     pb_ceph_release_set_version(release,
                                 atl_arena_strndup(call->arena, version, strspn(version, "0123456789.")));
@@ -132,7 +132,7 @@ static enum atl_code show_releases(struct atl_oneshot *call, const Atoll__Ceph__
     pb_ceph_release_set_is_default(release, true);
     pb_ceph_release_set_unsupported(release, at >= ATL_COUNT(names));
 
-    Atoll__Ceph__V1__Releases *list = pb_ceph_releases_new(call->arena);
+    auto list = pb_ceph_releases_new(call->arena);
     pb_ceph_releases_add_entry(list, call->arena, NULL, release);
     call->output = &list->base;
     return ATL_OK;

@@ -14,7 +14,7 @@ static bool lies_on_cluster(const struct ceph_client *ceph, const Atoll__Storage
     if (storage->config->monhost == NULL)
         return true;
 
-    Atoll__Ceph__V1__StorageCheck check = pb_ceph_storage_check();
+    auto check = pb_ceph_storage_check();
     const void *output = NULL;
     check.storage = storage->storage;
     if (ceph_call_storage_agent(ceph, &atl_rpc_ceph_v1_CephStorages_Identify, &check.base, &output, NULL) ==
@@ -27,7 +27,7 @@ static bool lies_on_cluster(const struct ceph_client *ceph, const Atoll__Storage
 static enum atl_code check_storage(const struct ceph_client *ceph, const Atoll__Storage__V1__Entry *storage,
                                    bool is_forced, Atoll__Ceph__V1__Work *work, struct atl_error *err)
 {
-    Atoll__Ceph__V1__StorageCheck check = pb_ceph_storage_check();
+    auto check = pb_ceph_storage_check();
     const void *output = NULL;
     check.storage = storage->storage;
     pb_ceph_storage_check_set_force(&check, is_forced);

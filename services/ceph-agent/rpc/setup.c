@@ -39,7 +39,7 @@ static enum atl_code survey_nodes(struct atl_oneshot *call, struct survey *surve
         ATL_TRY(atl_oneshot_join_cluster(call, err));
 
     struct atl_bus *bus = NULL;
-    Atoll__Ceph__V1__Job job = pb_ceph_job();
+    auto job = pb_ceph_job();
     pb_ceph_job_set_action(&job, atl_ceph_action_to_text(ATL_CEPH_SURVEY));
     ATL_TRY(atl_oneshot_bus(call, &bus, err));
     survey->waiting = survey->count;

@@ -103,7 +103,7 @@ static enum atl_code serve_task(struct atl_oneshot *call, const void *input, con
         return ceph_run_task(call, method->work, in, err);
 
     CEPH_CLIENT_AT_EXIT struct ceph_client ceph = {0};
-    Atoll__Ceph__V1__Work *work = pb_ceph_work_new(call->arena);
+    auto work = pb_ceph_work_new(call->arena);
     ATL_TRY(method->precedes_setup ? ceph_open_any(&ceph, call, err) : ceph_open(&ceph, call, err));
     if (method->check != NULL)
         ATL_TRY(method->check(&ceph, in, work, err));

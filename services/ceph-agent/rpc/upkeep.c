@@ -55,7 +55,7 @@ static enum atl_code keep_node(struct atl_oneshot *call, const Atoll__Ceph__V1__
     ATL_TRY(ceph_send(&ceph, ceph_new_job(&ceph, ATL_CEPH_SYNC), &report, err));
 
     /* storage-agent records the node's daemons even if Ceph does not answer. */
-    Atoll__Ceph__V1__UpkeepReply *reply = pb_ceph_upkeep_reply_new(call->arena);
+    auto reply = pb_ceph_upkeep_reply_new(call->arena);
     struct atl_error cause = {0};
     reply->host = report->host;
     if (reply->host != NULL && keep_noout(&ceph, in, reply, &cause) != ATL_OK)

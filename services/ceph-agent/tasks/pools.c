@@ -12,7 +12,7 @@
 static enum atl_code add_storage(struct ceph_op *op, const char *name, const char *type,
                                  Atoll__Storage__V1__Config *settings, struct atl_error *err)
 {
-    Atoll__Storage__V1__CreateRequest request = pb_storage_create_request();
+    auto request = pb_storage_create_request();
     const struct atl_task_call call = {&atl_rpc_storage_v1_Storage_Create, &request.base, .to_the_end = true,
                                        .patience = ATL_MINUTE};
     const ProtobufCMessage *output = NULL;
@@ -33,7 +33,7 @@ static enum atl_code add_storage(struct ceph_op *op, const char *name, const cha
 static enum atl_code remove_storages(struct ceph_op *op, bool forces, bool only_checks, struct atl_error *err)
 {
     for (size_t i = 0; i < op->work->n_storages; i++) {
-        Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
+        auto request = pb_storage_delete_request();
         const struct atl_task_call call = {&atl_rpc_storage_v1_Storage_Delete, &request.base,
                                            .to_the_end = true, .patience = ATL_MINUTE};
         const ProtobufCMessage *output = NULL;
@@ -53,7 +53,7 @@ static enum atl_code remove_storages(struct ceph_op *op, bool forces, bool only_
 static enum atl_code preview_storages(struct ceph_op *op, bool removes, bool forces, struct atl_error *err)
 {
     for (size_t i = 0; i < op->work->n_storages; i++) {
-        Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
+        auto request = pb_storage_delete_request();
         const void *output = NULL;
         request.storage = op->work->storages[i];
         pb_storage_delete_request_set_force(&request, forces || !removes);
@@ -89,7 +89,7 @@ static enum atl_code do_or_undo(struct ceph_op *op, const struct ceph_script *sc
 static enum atl_code add_pool_storage(struct ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in,
                                       struct atl_error *err)
 {
-    Atoll__Storage__V1__Config settings = pb_storage_config();
+    auto settings = pb_storage_config();
     const Atoll__Ceph__V1__Answer *answer = NULL;
     Atoll__Ceph__V1__Command *command =
         CEPH_COMMAND(op->arena, "auth get-or-create", {"entity", .text = "client." GUEST_USER},
@@ -255,7 +255,7 @@ static enum atl_code plan_file_system(struct ceph_op *op, const char *name, uint
                         "no metadata server is free for a file system; run 'atoll ceph mds create'");
 
     for (size_t i = 0; i < ATL_COUNT(pools); i++) {
-        Atoll__Ceph__V1__CreatePoolRequest pool = pb_ceph_create_pool_request();
+        auto pool = pb_ceph_create_pool_request();
         pool.name = pools[i];
         pool.settings = pb_ceph_pool_settings_new(op->arena);
         pb_ceph_pool_settings_set_application(pool.settings, "cephfs");
@@ -282,7 +282,7 @@ enum atl_code ceph_create_file_system(struct ceph_op *op, struct atl_error *err)
     const char *name = in->name ?: "cephfs";
     struct ceph_script script = {.arena = op->arena};
     struct ceph_script undo = {.arena = op->arena};
-    Atoll__Storage__V1__Config settings = pb_storage_config();
+    auto settings = pb_storage_config();
     ATL_TRY(ceph_lock(op, err));
     ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_POOL_COMMANDS | CEPH_TOPIC(FS_MAP), err));
     ATL_TRY(plan_file_system(op, name, in->has_pg_num ? in->pg_num : 128, &script, &undo, err));

@@ -31,7 +31,7 @@ enum atl_code ceph_install(struct ceph_op *op, struct atl_error *err)
 static enum atl_code write_conf(const struct setup_op *setup, char *network, struct atl_error *err)
 {
     struct ceph_op *op = setup->op;
-    Atoll__Ceph__V1__InitRequest request = pb_ceph_init_request();
+    auto request = pb_ceph_init_request();
     char fsid[ATL_UUID_SIZE];
     request.network = network;
     request.cluster_network = setup->in->cluster_network;
@@ -96,7 +96,7 @@ static enum atl_code await_left_osds(struct ceph_op *op, struct atl_error *err)
 static enum atl_code add_pool(struct setup_op *setup, char *name, struct atl_error *err)
 {
     struct ceph_op *op = setup->op;
-    Atoll__Ceph__V1__CreatePoolRequest request = pb_ceph_create_pool_request();
+    auto request = pb_ceph_create_pool_request();
     ATL_TRY(await_osds(setup, err));
     ATL_TRY(ceph_read_state(&op->ceph, CEPH_TOPIC(OSD_MAP), err));
 

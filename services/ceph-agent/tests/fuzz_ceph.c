@@ -27,8 +27,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                           ceph_view_flags,    ceph_view_file_systems};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     CEPH_STATE_AT_EXIT struct ceph_state state = {.arena = &arena, .conf = "mon_host = 10.0.0.1"};
-    Atoll__Ceph__V1__Report report = pb_ceph_report();
-    Atoll__Ceph__V1__Answer answer = pb_ceph_answer();
+    auto report = pb_ceph_report();
+    auto answer = pb_ceph_answer();
     answer.output = atl_arena_strndup(&arena, (const char *)data, size);
     check_conf(answer.output, &arena);
     for (size_t i = 0; i < CEPH_TOPICS; i++)

@@ -26,13 +26,13 @@ static void a_change_keeps_what_people_wrote(void **)
 
 static Atoll__Ceph__V1__Host *make_host(struct atl_arena *arena, int number, uint64_t disk_bytes)
 {
-    Atoll__Ceph__V1__Host *host = pb_ceph_host_new(arena);
+    auto host = pb_ceph_host_new(arena);
     host->node = atl_arena_format(arena, "n%d", number);
     host->address = atl_arena_format(arena, "10.0.0.%d", number);
     pb_ceph_host_add_networks(host, arena, NULL, "10.10.10.1/24");
     pb_ceph_host_add_networks(host, arena, NULL, atl_arena_format(arena, "%s/24", host->address));
     for (int i = 0; i < 3; i++) {
-        Atoll__Disk__V1__Disk *disk = pb_disk_disk_new(arena);
+        auto disk = pb_disk_disk_new(arena);
         disk->devpath = atl_arena_format(arena, "/dev/sd%c", 'a' + i);
         disk->size = disk_bytes;
         disk->osdid = -1;
@@ -61,7 +61,7 @@ static void the_setup_takes_only_empty_disks_and_finishes_the_first_monitor_firs
                                      .conf = "[mon.n4]\npublic_addr = 10.0.0.4",
                                      .hosts = hosts,
                                      .host_count = ATL_COUNT(hosts)};
-    Atoll__Ceph__V1__PlanRequest request = pb_ceph_plan_request();
+    auto request = pb_ceph_plan_request();
     const struct ceph_storages storages = {0};
     const struct atl_list silent = {0};
     const Atoll__Ceph__V1__Plan *plan = ceph_plan_setup(&state, &request, &storages, &silent);
@@ -179,7 +179,7 @@ static void an_auditor_sees_no_secret_among_the_settings(void **)
     CEPH_STATE_AT_EXIT struct ceph_state state = {
         .arena = &arena,
         .conf = "[client]\n\tkey = AQ==\n# rgw ldap secret=a\\\nb\nkeyring = /k\nurl = http://a:b@c/\n"};
-    Atoll__Ceph__V1__ValuesRequest request = pb_ceph_values_request();
+    auto request = pb_ceph_values_request();
     state.reports[CEPH_CONFIG] = json_tokener_parse(
         "[{\"section\":\"mgr\",\"name\":\"mgr/dashboard/RGW_API_ACCESS_KEY\",\"value\":\"hidden\"},"
         "{\"section\":\"global\",\"name\":\"rgw_keystone_admin_password\",\"value\":\"hidden\"},"
@@ -205,8 +205,8 @@ static void the_modules_of_managers_are_skipped_whatever_their_texts_hold(void *
     struct ceph_state state = {.arena = &arena};
     char dump[] = "{\"available_modules\":[{\"desc\":\"a \\\"]\\\" \\\\\",\"tags\":[\"[\"]}],"
                   "\"standbys\":[{\"available_modules\":[],\"name\":\"b\"}],\"active_name\":\"a\"}";
-    Atoll__Ceph__V1__Answer answer = pb_ceph_answer();
-    Atoll__Ceph__V1__Report report = pb_ceph_report();
+    auto answer = pb_ceph_answer();
+    auto report = pb_ceph_report();
     answer.output = dump;
     pb_ceph_report_add_answers(&report, &arena, NULL, &answer);
 

@@ -50,7 +50,7 @@ static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backu
 static enum atl_code handle_follow(struct compute_agent *compute, struct atl_request *request,
                                    const Atoll__Backup__V1__FollowRequest *in, struct atl_error *err)
 {
-    Atoll__Backup__V1__FollowReply reply = pb_backup_follow_reply();
+    auto reply = pb_backup_follow_reply();
     ATL_TRY(read_task(compute, in, atl_request_arena(request), &reply, err));
     return atl_request_reply(request, &reply.base);
 }

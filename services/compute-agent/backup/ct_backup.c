@@ -113,7 +113,7 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Backup__V1__BackupPlace copy = *place;
-    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
+    auto job = pb_backup_files_job();
     pb_backup_files_job_set_action(&job, "describe");
     job.place = &copy;
     struct describe_op *op = atl_arena_new(arena, struct describe_op);

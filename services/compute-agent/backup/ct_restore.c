@@ -258,7 +258,7 @@ static void on_twins_searched(void *user)
     if (op->replaces && (!op->create.has_keep_firewall || op->create.keep_firewall))
         op->spec->firewall =
             compute_firewall_keep_on(op->module->compute, op->create.vmid, op->spec->firewall, op->arena);
-    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    auto list = pb_storage_list_of_guest_request();
     list.vmid = op->create.vmid;
     call_storage(op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, on_volume_list);
 }
@@ -366,12 +366,12 @@ void compute_ct_start_restore(struct compute_ct_module *module, struct atl_reque
     if (check_target(op, &op->error) != ATL_OK || check_source(op, &op->error) != ATL_OK) {
         fail_request(op);
     } else if (create->ostemplate[0] == '/') {
-        Atoll__Backup__V1__BackupPlace place = pb_backup_backup_place();
+        auto place = pb_backup_backup_place();
         place.volid = place.path = create->ostemplate;
         pb_backup_backup_place_set_format(&place, "tar");
         compute_ct_backup_describe(module->compute, request, &place, on_contents, op);
     } else {
-        Atoll__Backup__V1__LocateRequest locate = pb_backup_locate_request();
+        auto locate = pb_backup_locate_request();
         locate.volid = create->ostemplate;
         call_storage(op, &atl_rpc_backup_v1_BackupPlaces_Locate, &locate.base, on_place);
     }

@@ -62,7 +62,7 @@ static bool is_backed_up(const char *slot, void *user)
 static enum atl_code describe_guest(struct backup_op *op, struct atl_error *err)
 {
     struct compute_ct_task *worker = op->worker;
-    Atoll__Backup__V1__FilesContents *contents = pb_backup_files_contents_new(&worker->arena);
+    auto contents = pb_backup_files_contents_new(&worker->arena);
     const enum atl_code code = compute_guest_read_firewall(&worker->guest, &contents->firewall, err);
     contents->config =
         atl_guest_identity_write(compute_ct_backup_config(&worker->doc),

@@ -78,7 +78,7 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
     if (place->repository == NULL && fd < 0)
         return atl_fail(err, ATL_E_IO, "ostemplate", "cannot read '%s': %s", place->volid, strerror(errno));
     Atoll__Backup__V1__BackupPlace copy = *place;
-    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
+    auto job = pb_backup_files_job();
     pb_backup_files_job_set_action(&job, "restore");
     job.place = &copy;
     pb_backup_files_job_set_in_place(&job, spec->in_place);

@@ -54,7 +54,7 @@ enum atl_code compute_ct_files_spec(struct compute_ct_task *worker,
                         worker->driver->name);
     compute_ct_task_host_info(worker, config, &host_info);
     enum atl_code code = compute_ct_compile(config, raw, raw_count, &host_info, arena, &plan, err);
-    Atoll__Lxc__V1__FilesSpec *spec = pb_lxc_files_spec_new(arena);
+    auto spec = pb_lxc_files_spec_new(arena);
     spec->folder = worker->host.run_dir;
     spec->map = compute_ct_map_build(config, raw, raw_count, &host_info, arena);
     compute_ct_map_add_ranges(spec->map, &worker->doc);
@@ -278,7 +278,7 @@ enum atl_code compute_ct_check_snapshot_wait(struct compute_ct_task *worker,
 {
     struct transfer_op op = {.worker = worker};
     Atoll__Backup__V1__BackupPlace copy = *place;
-    Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
+    auto job = pb_backup_files_job();
     pb_backup_files_job_set_action(&job, "check");
     job.place = &copy;
     ATL_TRY(

@@ -34,7 +34,7 @@ static void on_located(const struct atl_reply *reply, void *user)
 static void locate_backup(struct locate_op op, const char *volume)
 {
     struct atl_arena *arena = atl_request_arena(op.request);
-    Atoll__Backup__V1__LocateRequest locate = pb_backup_locate_request();
+    auto locate = pb_backup_locate_request();
     size_t length = strcspn(volume, ":/");
     bool has_storage = volume[length] == ':';
     if (has_storage && (length != strlen(op.storage) || strncmp(volume, op.storage, length) != 0)) {

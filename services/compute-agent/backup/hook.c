@@ -44,7 +44,7 @@ static enum atl_code find_script(struct atl_task *task, const char *script, stru
     if (!compute_is_snippet(script))
         return atl_fail(err, ATL_E_INVALID, "script", "'%s' is neither an absolute path nor a snippet",
                         script);
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     request.volid = atl_arena_strdup(arena, script);
     ATL_TRY(atl_task_call(task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, arena, &output, err));
@@ -104,7 +104,7 @@ enum atl_code compute_backup_run_hook(struct atl_task *task, const Atoll__Backup
     if (backup->hook == NULL)
         return ATL_OK;
     ATL_FREE_AT_EXIT char *name = atl_format("%s", phase);
-    Atoll__Backup__V1__HookRequest request = pb_backup_hook_request();
+    auto request = pb_backup_hook_request();
     request.hook = backup->hook;
     request.phase = name;
     request.mode = backup->mode;

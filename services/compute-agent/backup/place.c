@@ -30,7 +30,7 @@ static Atoll__Backup__V1__BackupPlace *place_of_file(const char *path, struct at
     struct atl_archive_name name;
     if (!atl_archive_name_parse(strrchr(path, '/') + 1, &name))
         return NULL;
-    Atoll__Backup__V1__BackupPlace *place = pb_backup_backup_place_new(arena);
+    auto place = pb_backup_backup_place_new(arena);
     place->volid = place->path = atl_arena_strdup(arena, path);
     place->format = atl_arena_strdup(arena, name.format);
     place->kind = atl_arena_strdup(arena, name.kind);
@@ -44,7 +44,7 @@ enum atl_code compute_backup_plan(struct atl_task *task, const Atoll__Backup__V1
                                   const Atoll__Backup__V1__BackupPlace **ret_place, struct atl_error *err)
 {
     if (backup->storage != NULL) {
-        Atoll__Backup__V1__PlanRequest request = pb_backup_plan_request();
+        auto request = pb_backup_plan_request();
         request.storage = backup->storage;
         request.kind = atl_arena_strdup(arena, kind);
         request.vmid = backup->vmid;
@@ -72,7 +72,7 @@ enum atl_code compute_backup_locate(struct atl_task *task, const char *archive, 
                                     const Atoll__Backup__V1__BackupPlace **ret_place, struct atl_error *err)
 {
     if (archive[0] != '/') {
-        Atoll__Backup__V1__LocateRequest request = pb_backup_locate_request();
+        auto request = pb_backup_locate_request();
         request.volid = atl_arena_strdup(arena, archive);
         return ask_storage(task, &atl_rpc_backup_v1_BackupPlaces_Locate, &request.base, arena, ret_place,
                            err);

@@ -60,7 +60,7 @@ static enum atl_code stop_task(struct compute_agent *compute, const char *upid, 
 static enum atl_code handle_stop(struct compute_agent *compute, struct atl_request *request,
                                  const Atoll__Task__V1__TaskRef *in, struct atl_error *err)
 {
-    Atoll__Task__V1__Nothing reply = pb_task_nothing();
+    auto reply = pb_task_nothing();
     ATL_TRY(stop_task(compute, in->upid, err));
     return atl_request_reply(request, &reply.base);
 }

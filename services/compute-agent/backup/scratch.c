@@ -51,7 +51,7 @@ enum atl_code compute_scratch_alloc(struct compute_scratch *scratch, uint64_t si
                                     struct atl_error *err)
 {
     struct compute_guest_task *guest = scratch->guest;
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     pb_storage_alloc_request_set_storage(&request, scratch->storage);
@@ -81,7 +81,7 @@ bool compute_scratch_fills_storage(struct compute_scratch *scratch)
 
 void compute_scratch_free_volume(struct compute_guest_task *guest, const char *volid)
 {
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    auto request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Free, .input = &request.base, .to_the_end = true};

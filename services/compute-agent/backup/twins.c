@@ -93,7 +93,7 @@ static void on_files_listed(const struct atl_reply *reply, void *user)
 static void list_next_files(struct compute_twin_search *search, const char *after)
 {
     static const char *const prefixes[] = {"nodes/*/qemu-server/", "nodes/*/lxc/"};
-    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    auto list = pb_store_list_request();
     pb_store_list_request_set_prefix(&list, prefixes, ATL_COUNT(prefixes));
     pb_store_list_request_set_after(&list, after);
     (void)atl_bus_call(search->compute->bus, &atl_rpc_store_v1_Store_List, &list.base, NULL, on_files_listed,

@@ -79,7 +79,7 @@ static enum atl_code start_reader(struct contents_op *op, struct atl_error *err)
                         op->place->volid);
     if (reader_count == READERS_MAX)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "too many backups are being opened; try again");
-    Atoll__Backup__V1__ImageJob job = pb_backup_image_job();
+    auto job = pb_backup_image_job();
     job.action = atl_arena_strdup(arena, "describe");
     job.place = atl_arena_copy(arena, op->place, sizeof *op->place);
     struct atl_process_options options = compute_vm_mover_options(&job, arena);
@@ -133,7 +133,7 @@ static enum atl_code locate_volume(struct contents_op *op, const char *volid, st
                         volid);
     ATL_TRY(atl_authorizer_require(op->compute->authorizer, atl_request_principal(op->request),
                                    storage_path(op, volid), any, err));
-    Atoll__Backup__V1__LocateRequest locate = pb_backup_locate_request();
+    auto locate = pb_backup_locate_request();
     locate.volid = atl_arena_strdup(atl_request_arena(op->request), volid);
     (void)atl_bus_call(op->compute->bus, &atl_rpc_backup_v1_BackupPlaces_Locate, &locate.base,
                        &(const struct atl_call_options){.deadline = 25 * ATL_SECOND}, on_located, op);
@@ -151,7 +151,7 @@ static enum atl_code locate_file(struct contents_op *op, const char *path, struc
         return atl_fail(
             err, ATL_E_INVALID, op->field,
             "the name '%s' does not end in .vma or .tar, optionally followed by .zst, .gz or .lzo", path);
-    Atoll__Backup__V1__BackupPlace *place = pb_backup_backup_place_new(arena);
+    auto place = pb_backup_backup_place_new(arena);
     place->volid = place->path = atl_arena_strdup(arena, path);
     place->format = atl_arena_strdup(arena, name.format);
     place->kind = atl_arena_strdup(arena, name.kind);
@@ -195,7 +195,7 @@ void compute_vm_locate_base(struct compute_agent *compute, struct atl_request *r
 static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *,
                          const Atoll__Backup__V1__ImageContents *contents, void *request)
 {
-    Atoll__Backup__V1__ExtractConfigReply reply = pb_backup_extract_config_reply();
+    auto reply = pb_backup_extract_config_reply();
     struct atl_arena *arena = atl_request_arena(request);
     reply.value =
         compute_backup_mask_config(atl_guest_identity_write(contents->config, NULL, 0, arena), arena);
@@ -204,7 +204,7 @@ static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *,
 
 static void reply_for_container(const Atoll__Backup__V1__FilesContents *contents, void *request)
 {
-    Atoll__Backup__V1__ExtractConfigReply reply = pb_backup_extract_config_reply();
+    auto reply = pb_backup_extract_config_reply();
     reply.value = atl_guest_identity_write(contents->config, NULL, 0, atl_request_arena(request));
     atl_request_reply(request, &reply.base);
 }

@@ -27,7 +27,7 @@ static const char *find_obstacle(struct compute_vm_task *worker, const struct co
                                  char *target, const char *first)
 {
     const Atoll__Qemu__V1__Drive *drive = item->drive;
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     const ProtobufCMessage *output = NULL;
     char storage[101];
     request.storage = storage;
@@ -65,7 +65,7 @@ enum atl_code compute_vm_plan_live_import(struct compute_vm_task *worker,
                                           struct compute_vm_created_volumes *created,
                                           struct compute_vm_live_import *import, struct atl_error *err)
 {
-    Atoll__Storage__V1__LocateDisksRequest request = pb_storage_locate_disks_request();
+    auto request = pb_storage_locate_disks_request();
     const ProtobufCMessage *output = NULL;
     size_t count = 0;
     struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);

@@ -14,7 +14,7 @@
 
 char *compute_vm_offered_format(struct compute_vm_task *worker, char *storage, const char *format)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     const ProtobufCMessage *output = NULL;
     request.storage = storage;
     if (format == NULL || atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0,

@@ -87,7 +87,7 @@ Atoll__Backup__V1__ImageDisk *compute_vm_mover_add_disk(struct compute_vm_mover 
                                                         uint64_t size_bytes)
 {
     struct atl_arena *arena = &mover->worker->arena;
-    Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(arena);
+    auto disk = pb_backup_image_disk_new(arena);
     disk->device = compute_backup_device(drive, arena);
     disk->size_bytes = size_bytes;
     pb_backup_image_contents_add_disk(mover->job->contents, arena, NULL, disk);

@@ -170,7 +170,7 @@ static enum atl_code switch_disk(const struct compute_vm_live *live, const struc
     struct compute_vm_task *worker = live->worker;
     const struct compute_volume_driver *driver = worker->driver->volumes;
     const char *name = overlay->image.name;
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     struct compute_volume volume = {0};
     enum compute_bus bus = COMPUTE_IDE;
     uint32_t index = 0;

@@ -112,7 +112,7 @@ static enum atl_code create_volume(struct compute_vm_task *worker,
                                    struct atl_error *err)
 {
     struct compute_disk *disk = compute_disk_find(worker->spec->config, restored->drive, &worker->arena);
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     const char *volid = NULL;
     char size[24];
     atl_assert(disk != NULL);

@@ -74,7 +74,7 @@ enum atl_code compute_bin_require(const struct compute_agent *compute, struct at
 
 static Atoll__Bin__V1__Entry *describe_entry(const Atoll__Bin__V1__Record *record, struct atl_arena *arena)
 {
-    Atoll__Bin__V1__Entry *row = pb_bin_entry_new(arena);
+    auto row = pb_bin_entry_new(arena);
     struct atl_upid task;
     row->entry = record->id;
     row->type = record->type;
@@ -100,7 +100,7 @@ static enum atl_code list_entries(struct compute_agent *compute, struct atl_requ
                                   const Atoll__Bin__V1__ListRequest *, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Bin__V1__EntryList reply = pb_bin_entry_list();
+    auto reply = pb_bin_entry_list();
     struct atl_bin bin = {0};
     size_t capacity = 0;
     ATL_TRY(compute_bin_list(compute, request, ATL_BIN_VISIBLE, &bin, err));
@@ -112,7 +112,7 @@ static enum atl_code list_entries(struct compute_agent *compute, struct atl_requ
 static enum atl_code empty_bin(struct compute_agent *compute, struct atl_request *request,
                                const Atoll__Bin__V1__EmptyRequest *in, struct atl_error *err)
 {
-    Atoll__Bin__V1__Work spec = pb_bin_work();
+    auto spec = pb_bin_work();
     struct atl_bin_entry one = {0};
     struct atl_bin bin = {.items = &one, .count = 1};
     size_t capacity = 0;
@@ -166,7 +166,7 @@ static enum compute_finding find_entry_in_transit(void *self, const struct compu
         if (atl_revision_compare(entry->revision, module->rested) > 0 || survey->has_active_task ||
             survey->is_unsettled || atl_tree_cache_frozen(survey->compute->tree_cache))
             return COMPUTE_FOUND_LIVING;
-        Atoll__Bin__V1__Work *spec = pb_bin_work_new(survey->arena);
+        auto spec = pb_bin_work_new(survey->arena);
         pb_bin_work_add_entry(spec, survey->arena, NULL, entry->record->id);
         spec->revision = atl_revision_new_message(survey->arena, entry->revision);
         *ret_repair =

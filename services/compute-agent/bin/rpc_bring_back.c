@@ -75,8 +75,8 @@ static void on_jobs_read(const struct atl_reply *reply, void *user)
 
 static void restore_next_job(struct bring_op *op)
 {
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
-    Atoll__Store__V1__GetRequest get = pb_store_get_request();
+    auto reply = pb_task_task_ref();
+    auto get = pb_store_get_request();
     reply.upid = op->upid;
     pb_store_get_request_set_path(&get, "jobs.cfg");
     if (op->next_job < op->former.jobs.count)
@@ -102,7 +102,7 @@ static void on_return_started(const struct atl_reply *reply, void *user)
 
 static void return_from_bin(struct bring_op *op)
 {
-    Atoll__Bin__V1__RestoreRequest restore = pb_bin_restore_request();
+    auto restore = pb_bin_restore_request();
     restore.entry = op->guest->bin;
     restore.target = op->in->target;
     pb_bin_restore_request_set_newid(&restore, op->vmid);
@@ -139,7 +139,7 @@ static void return_from_backup(struct bring_op *op)
     char *node = op->in->target ?: op->guest->node;
     op->former = read_former(op);
     if (!atl_text_is(op->guest->type, "lxc")) {
-        Atoll__Qemu__V1__CreateRequest vm = pb_qemu_create_request();
+        auto vm = pb_qemu_create_request();
         vm.node = node;
         vm.vmid = op->vmid;
         vm.archive = op->guest->volid;
@@ -148,7 +148,7 @@ static void return_from_backup(struct bring_op *op)
         call_as_user(op, &atl_rpc_qemu_v1_Qemu_Create, &vm.base, node, on_return_started);
         return;
     }
-    Atoll__Lxc__V1__CreateRequest container = pb_lxc_create_request();
+    auto container = pb_lxc_create_request();
     container.node = node;
     container.vmid = op->vmid;
     container.ostemplate = op->guest->volid;
@@ -206,7 +206,7 @@ static void bring_guest_back(struct compute_agent *compute, struct atl_request *
     struct atl_arena *arena = atl_request_arena(request);
     struct bring_op *op = atl_arena_new(arena, struct bring_op);
     *op = (struct bring_op){.compute = compute, .request = request, .arena = arena, .in = in};
-    Atoll__Backup__V1__InventoryRequest list = pb_backup_inventory_request();
+    auto list = pb_backup_inventory_request();
     list.guest = in->guest;
     list.volid = in->volid;
     pb_backup_inventory_request_set_deleted(&list, true);

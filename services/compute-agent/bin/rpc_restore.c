@@ -75,7 +75,7 @@ static enum atl_code check_vm(const struct restoring *op, const char *text,
     ATL_TRY(compute_file_read(text, strlen(text), op->arena, &file, err));
     Atoll__Qemu__V1__Config *const configs[] = {file.main->config, compute_config_next(&file, op->arena)};
     for (size_t i = 0; i < ATL_COUNT(configs); i++) {
-        Atoll__Qemu__V1__CreateRequest creation = pb_qemu_create_request();
+        auto creation = pb_qemu_create_request();
         creation.vmid = op->vmid;
         creation.config = configs[i];
         pb_qemu_create_request_set_pool(&creation, op->pool);
@@ -271,7 +271,7 @@ static void on_guest_files(const struct atl_reply *reply, void *user)
 static void list_guest_files(struct restoring *op, const char *after)
 {
     static const char *const prefixes[] = {"nodes/*/qemu-server/", "nodes/*/lxc/"};
-    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    auto list = pb_store_list_request();
     pb_store_list_request_set_prefix(&list, prefixes, ATL_COUNT(prefixes));
     pb_store_list_request_set_after(&list, after);
     (void)atl_bus_call(op->compute->bus, &atl_rpc_store_v1_Store_List, &list.base, NULL, on_guest_files, op);

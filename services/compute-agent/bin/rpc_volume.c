@@ -48,7 +48,7 @@ enum atl_code compute_bin_keep(struct compute_agent *compute, struct atl_request
     struct keeping *op = atl_arena_new(arena, struct keeping);
     const struct atl_file *file = find_guest_file(compute, in->vmid);
     Atoll__Bin__V1__KeepRequest keep = *in;
-    Atoll__Bin__V1__Work spec = pb_bin_work();
+    auto spec = pb_bin_work();
     op->compute = compute;
     spec.keep = &keep;
     pb_bin_work_set_config(&spec, file != NULL ? file->bytes : NULL);

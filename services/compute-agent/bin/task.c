@@ -30,7 +30,7 @@ enum atl_code compute_bin_take_over(struct atl_task *task, const Atoll__Bin__V1_
 enum atl_code compute_bin_end_return(struct compute_guest_task *guest, struct atl_bin_entry *entry,
                                      struct atl_error *err)
 {
-    Atoll__Ha__V1__SetResourceRequest request = pb_ha_set_resource_request();
+    auto request = pb_ha_set_resource_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_ha_v1_Ha_SetResource, .input = &request.base, .to_the_end = true};
     const ProtobufCMessage *output = NULL;

@@ -71,7 +71,7 @@ static enum atl_code restore_belongings(struct return_op *op, bool is_back, stru
 static enum atl_code find_places(struct return_op *op, struct atl_error *err)
 {
     const Atoll__Bin__V1__Record *record = op->entry.record;
-    Atoll__Storage__V1__BinRequest request = pb_storage_bin_request();
+    auto request = pb_storage_bin_request();
     size_t capacity = 0;
     pb_storage_bin_request_set_vmid(&request, op->guest.vmid);
     for (size_t i = 0; i < record->n_volume; i++) {
@@ -98,7 +98,7 @@ static enum atl_code move_volumes_out(struct return_op *op, struct atl_error *er
 {
     const Atoll__Bin__V1__Record *record = op->entry.record;
     for (size_t i = 0; i < record->n_volume; i++) {
-        Atoll__Storage__V1__BinRequest request = pb_storage_bin_request();
+        auto request = pb_storage_bin_request();
         const ProtobufCMessage *output = NULL;
         request.volume = record->volume[i];
         ATL_TRY(compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_BinVolumes_MoveOut, &request.base,

@@ -44,7 +44,7 @@ static enum atl_code rpc_check(struct check_module *module, struct atl_request *
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct waiting_check *waiting = atl_arena_new(arena, struct waiting_check);
-    Atoll__Start__V1__Work work = pb_start_work();
+    auto work = pb_start_work();
     if (in->n_guest > GUESTS_MAX)
         return atl_fail(err, ATL_E_LIMIT, "guest", "a check takes at most %d guests", GUESTS_MAX);
     work.guest = in->guest;
@@ -64,8 +64,8 @@ static enum atl_code rpc_check_settings(struct check_module *module, struct atl_
 {
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_list assumed = atl_list_from_text(in->assumed, arena);
-    Atoll__Start__V1__GuestFile file = pb_start_guest_file();
-    Atoll__Start__V1__CheckRequest check = pb_start_check_request();
+    auto file = pb_start_guest_file();
+    auto check = pb_start_check_request();
     file.vmid = in->vmid;
     file.is_vm = strcmp(in->type, "qemu") == 0;
     file.text = in->settings;
@@ -77,7 +77,7 @@ static enum atl_code rpc_check_settings(struct check_module *module, struct atl_
 static const ProtobufCMessage *sort_findings(const Atoll__Start__V1__CheckReply *reply,
                                              struct atl_arena *arena)
 {
-    Atoll__Start__V1__Verdict *verdict = pb_start_verdict_new(arena);
+    auto verdict = pb_start_verdict_new(arena);
     for (size_t i = 0; i < reply->n_finding; i++)
         (reply->finding[i]->is_fault ? pb_start_verdict_add_faults : pb_start_verdict_add_warnings)(
             verdict, arena, NULL, reply->finding[i]->text);

@@ -37,7 +37,7 @@ static enum atl_code check_ct_file(struct atl_task *task, const char *text, stru
 enum atl_code compute_check_task(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CHECK_AT_EXIT struct compute_check check = {.is_import = true};
-    Atoll__Start__V1__CheckReply reply = pb_start_check_reply();
+    auto reply = pb_start_check_reply();
     const Atoll__Start__V1__Work *work = NULL;
     ATL_TRY(ATL_TASK_SPEC(task, atoll__start__v1__work, &work, err));
     for (size_t i = 0; i < work->n_guest && i < work->n_spec; i++) {

@@ -35,7 +35,7 @@ static void discard_key(struct compute_job *job)
 static void on_key_sent(struct compute_job *job)
 {
     const struct key_op *op = (struct key_op *)job;
-    Atoll__Task__V1__Nothing nothing = pb_task_nothing();
+    auto nothing = pb_task_nothing();
     if (job->code == ATL_OK)
         atl_request_reply(op->request, &nothing.base);
     else

@@ -44,7 +44,7 @@ static void check_websocket(struct compute_console_module *module, struct atl_re
         refuse_ticket(request);
         return;
     }
-    Atoll__Console__V1__WebsocketReply reply = pb_console_websocket_reply();
+    auto reply = pb_console_websocket_reply();
     reply.port = atl_arena_format(arena, "%" PRIu32, port);
     atl_request_reply(request, &reply.base);
 }
@@ -102,7 +102,7 @@ static void reply_offer(struct compute_console_module *module, struct atl_reques
                         struct compute_console_ticket *ticket)
 {
     struct atl_error error = {0};
-    Atoll__Console__V1__Offer offer = pb_console_offer();
+    auto offer = pb_console_offer();
     offer.socket = ticket->work.socket;
     pb_console_offer_set_token(&offer, ticket->work.token.data, ticket->work.token.len);
     ticket->uses++;
@@ -179,7 +179,7 @@ void compute_console_verify(struct compute_console_module *module, struct atl_re
         return;
     }
     const struct compute_console_ticket *ticket = find_own(module, in->vncticket, in->authid);
-    Atoll__Task__V1__Nothing nothing = pb_task_nothing();
+    auto nothing = pb_task_nothing();
     if (ticket == NULL || strcmp(ticket->path, in->path) != 0 ||
         (in->has_port && in->port != compute_console_port(module, ticket)) ||
         !has_privileges(module, in, atl_request_arena(request)))

@@ -165,7 +165,7 @@ static void reply_spice(struct compute_console_module *module, const struct comp
     for (const char *at = compute_read_optional_file(note, arena); *at != '\0'; at++)
         atl_buf_add(&certificate, *at == '\n' ? "\\n" : at, *at == '\n' ? 2 : 1);
     bool is_ipv6 = strchr(ticket->proxy, ':') != NULL;
-    Atoll__Console__V1__SpiceReply reply = pb_console_spice_reply();
+    auto reply = pb_console_spice_reply();
     pb_console_spice_reply_set_type(&reply, "spice");
     pb_console_spice_reply_set_host(&reply, ticket->text);
     pb_console_spice_reply_set_password(&reply, ticket->work.secret);
@@ -187,12 +187,12 @@ static void reply_ticket(struct compute_console_module *module, struct compute_c
         reply_spice(module, ticket, request);
         return;
     }
-    Atoll__Console__V1__TermReply term = pb_console_term_reply();
+    auto term = pb_console_term_reply();
     pb_console_term_reply_set_ticket(&term, ticket->text);
     pb_console_term_reply_set_user(&term, ticket->user);
     term.port = compute_console_port(module, ticket);
     term.upid = ticket->upid;
-    Atoll__Console__V1__VncReply vnc = pb_console_vnc_reply();
+    auto vnc = pb_console_vnc_reply();
     pb_console_vnc_reply_set_cert(&vnc, "");
     vnc.ticket = term.ticket;
     vnc.user = term.user;

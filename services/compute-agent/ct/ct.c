@@ -321,7 +321,7 @@ double compute_ct_cpu_count(const struct compute_ct_module *module, const struct
 
 static Atoll__Store__V1__Stalls *stalls_of(const struct compute_ct_usage *use, struct atl_arena *arena)
 {
-    Atoll__Store__V1__Stalls *stalls = pb_store_stalls_new(arena);
+    auto stalls = pb_store_stalls_new(arena);
     pb_store_stalls_set_cpu_some(stalls, use->pressure_cpu_some);
     pb_store_stalls_set_cpu_full(stalls, use->pressure_cpu_full);
     pb_store_stalls_set_io_some(stalls, use->pressure_io_some);
@@ -352,7 +352,7 @@ static Atoll__Store__V1__GuestStatus *guest_status(struct compute_ct_module *mod
                                                    const struct compute_guest_info *info,
                                                    struct atl_arena *arena)
 {
-    Atoll__Store__V1__GuestStatus *row = pb_store_guest_status_new(arena);
+    auto row = pb_store_guest_status_new(arena);
     row->vmid = info->vmid;
     pb_store_guest_status_set_type(row, "lxc");
     row->status = atl_arena_strdup(arena, compute_ct_state_text(module, info->vmid));

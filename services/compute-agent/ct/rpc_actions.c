@@ -72,7 +72,7 @@ static bool require_unlocked(struct compute_ct_module *module, struct atl_reques
 Atoll__Lxc__V1__TaskSpec *compute_ct_task_spec_new(const struct compute_ct_module *module, uint32_t vmid,
                                                    struct atl_arena *arena)
 {
-    Atoll__Lxc__V1__TaskSpec *spec = pb_lxc_task_spec_new(arena);
+    auto spec = pb_lxc_task_spec_new(arena);
     spec->vmid = vmid;
     spec->node = atl_arena_strdup(arena, module->compute->options.node);
     spec->driver = atl_arena_strdup(arena, module->driver->name);
@@ -308,7 +308,7 @@ static void on_size_known(const struct atl_reply *reply, void *user)
  * does. */
 static void check_size(struct resize_op *op, const char *volume)
 {
-    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    auto path = pb_storage_path_request();
     if (op->in.size[0] == '+' || compute_ct_volume_kind(volume) != COMPUTE_CT_VOLUME_EXISTING) {
         start_resize(op);
         return;

@@ -54,7 +54,7 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
 static void list_volumes(void *user)
 {
     struct clone_op *op = user;
-    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    auto list = pb_storage_list_of_guest_request();
     const struct atl_call_options options = {.deadline = atl_request_remaining(op->request)};
     list.vmid = op->in.newid;
     (void)atl_bus_call(op->module->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
@@ -68,7 +68,7 @@ static enum atl_code check_permissions(struct clone_op *op, const struct compute
 {
     struct atl_arena *arena = atl_request_arena(op->request);
     Atoll__Lxc__V1__Config *config = op->clone.now->config;
-    Atoll__Lxc__V1__Config inherited = pb_lxc_config();
+    auto inherited = pb_lxc_config();
     inherited.hookscript = config->hookscript != NULL ? source->now->config->hookscript : NULL;
     inherited.startup = source->now->config->startup;
     const struct compute_difference difference = {.kind = &compute_ct_kind,

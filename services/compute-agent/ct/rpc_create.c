@@ -178,7 +178,7 @@ static void query_storage(struct create_op *create_op, const char *field, const 
     create_op->stores[create_op->store_count++] = store;
     struct store_check *check = atl_arena_new(arena, struct store_check);
     *check = (struct store_check){.create_op = create_op, .store = store, .field = field};
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     request.storage = atl_arena_strdup(arena, store);
     pb_storage_check_request_set_content(&request, "rootdir");
     const struct atl_call_options options = {.deadline = atl_request_remaining(create_op->request)};
@@ -193,9 +193,9 @@ static void query_storages(void *user)
     struct atl_arena *arena = atl_request_arena(create_op->request);
     const Atoll__Lxc__V1__Config *config = create_op->create.config;
     const struct atl_call_options options = {.deadline = atl_request_remaining(create_op->request)};
-    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    auto path = pb_storage_path_request();
     path.volid = create_op->create.ostemplate;
-    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    auto list = pb_storage_list_of_guest_request();
     list.vmid = create_op->create.vmid;
     create_op->template_path = path.volid[0] == '/' ? path.volid : NULL;
     const bool is_awaited = create_op->launch != NULL && create_op->launch->download != NULL;
@@ -241,7 +241,7 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
 {
     struct atl_arena *arena = atl_request_arena(create_op->request);
     uint8_t random[COMPUTE_CT_RANDOM];
-    Atoll__Lxc__V1__Config *config = pb_lxc_config_new(arena);
+    auto config = pb_lxc_config_new(arena);
     if (create_op->create.config != NULL)
         atl_message_merge(&atl_msg_lxc_v1_Config, &config->base, &create_op->create.config->base, arena);
     create_op->create.config = config;

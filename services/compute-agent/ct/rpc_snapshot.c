@@ -27,7 +27,7 @@ enum atl_code compute_ct_rpc_get_snapshot_config(struct compute_ct_module *modul
                                                  const Atoll__Guest__V1__SnapshotRef *in,
                                                  struct atl_error *err)
 {
-    Atoll__Lxc__V1__GetConfigRequest config = pb_lxc_get_config_request();
+    auto config = pb_lxc_get_config_request();
     config.node = in->node;
     config.vmid = in->vmid;
     config.snapshot = in->snapname;
@@ -161,7 +161,7 @@ static void check_next_volume(struct feature_op *op)
         atl_request_reply(op->request, &op->reply.base);
         return;
     }
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const struct atl_call_options options = {.deadline = atl_request_remaining(op->request)};
     request.volid = *op->slot->volume;
     (void)atl_bus_call(op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &request.base, &options,

@@ -29,7 +29,7 @@ static enum atl_code read_sockets(struct compute_ct_module *module, struct atl_r
     const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, in->vmid);
     if (guest == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "container %" PRIu32 " does not run", in->vmid);
-    Atoll__Lxc__V1__SocketTables reply = pb_lxc_socket_tables();
+    auto reply = pb_lxc_socket_tables();
     reply.text = atl_arena_format(arena, "%s\n%s", read_socket_table(guest->run.init, "tcp", arena),
                                   read_socket_table(guest->run.init, "tcp6", arena));
     return atl_request_reply(request, &reply.base);
@@ -37,7 +37,7 @@ static enum atl_code read_sockets(struct compute_ct_module *module, struct atl_r
 
 static void on_test_ended(const struct atl_process_end *end, void *request)
 {
-    Atoll__Lxc__V1__TestCommandReply reply = pb_lxc_test_command_reply();
+    auto reply = pb_lxc_test_command_reply();
     if (!end->timed_out && end->exit_status >= 0)
         pb_lxc_test_command_reply_set_exitcode(&reply, (uint32_t)end->exit_status);
     (void)atl_request_reply(request, &reply.base);

@@ -125,7 +125,7 @@ static void find_volume(struct compute_ct_start_op *start_op, const struct compu
         return;
     struct find_op *find_op = atl_arena_new(arena, struct find_op);
     *find_op = (struct find_op){.start_op = start_op, .mount = entry};
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     request.volid = entry->source;
     const struct atl_call_options options = {
         .deadline = start_op->request != NULL ? atl_request_remaining(start_op->request) : 0};
@@ -163,7 +163,7 @@ static void check_owner(struct compute_ct_start_op *start_op)
     struct compute_agent *compute = start_op->module->compute;
     if (!atl_tree_cache_frozen(compute->tree_cache))
         return;
-    Atoll__Store__V1__GetRequest request = pb_store_get_request();
+    auto request = pb_store_get_request();
     char path[COMPUTE_GUEST_PATH_MAX];
     compute_guest_path(&compute_ct_kind, compute->options.node, start_op->spec.vmid, path);
     request.path = path;

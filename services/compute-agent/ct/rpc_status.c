@@ -105,7 +105,7 @@ void compute_ct_rpc_get_status(struct compute_ct_module *module, struct atl_requ
 static Atoll__Lxc__V1__Summary *build_summary(const Atoll__Lxc__V1__GetStatusReply *row,
                                               struct atl_arena *arena)
 {
-    Atoll__Lxc__V1__Summary *entry = pb_lxc_summary_new(arena);
+    auto entry = pb_lxc_summary_new(arena);
 #define COPY_FIELD(field)                                                                                    \
     do {                                                                                                     \
         entry->has_##field = row->has_##field;                                                               \
@@ -163,7 +163,7 @@ enum atl_code compute_ct_rpc_list(struct compute_ct_module *module, struct atl_r
         return err->code;
     size_t count = compute_guest_info_count(module->infos);
     const atl_privs audit = atl_priv_from_text("VM.Audit");
-    Atoll__Lxc__V1__ListReply reply = pb_lxc_list_reply();
+    auto reply = pb_lxc_list_reply();
     const struct atl_guest_owners owners = compute_guest_read_owners(module->compute, arena);
     reply.entry = atl_arena_array(arena, Atoll__Lxc__V1__Summary *, count + 1);
     for (size_t i = 0; i < count; i++) {
@@ -220,7 +220,7 @@ enum atl_code compute_ct_rpc_get_config(struct compute_ct_module *module, struct
     compute_warn_about_file(module->compute, request, in->vmid, NULL);
     if (!read_doc(module, request, in->vmid, &doc))
         return ATL_OK;
-    Atoll__Lxc__V1__GetConfigReply reply = pb_lxc_get_config_reply();
+    auto reply = pb_lxc_get_config_reply();
     Atoll__Lxc__V1__File *file = doc.now;
     if (in->snapshot != NULL && strcmp(in->snapshot, "current") != 0) {
         file = compute_ct_doc_section(&doc, in->snapshot);
@@ -248,10 +248,10 @@ void compute_ct_rpc_get_pending(struct compute_ct_module *module, struct atl_req
     compute_warn_about_file(module->compute, request, in->vmid, NULL);
     if (!read_doc(module, request, in->vmid, &doc))
         return;
-    Atoll__Lxc__V1__GetPendingReply reply = pb_lxc_get_pending_reply();
+    auto reply = pb_lxc_get_pending_reply();
     end_last_line(doc.now->config, doc.arena);
     compute_ct_doc_rows(&doc, &reply);
-    Atoll__Lxc__V1__PendingEntry digest = pb_lxc_pending_entry();
+    auto digest = pb_lxc_pending_entry();
     pb_lxc_pending_entry_set_key(&digest, "digest");
     digest.value = doc.digest;
     pb_lxc_get_pending_reply_add_entry(&reply, doc.arena, NULL, &digest);
@@ -265,7 +265,7 @@ enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, st
     struct compute_ct_doc doc;
     if (!read_doc(module, request, in->vmid, &doc))
         return ATL_OK;
-    Atoll__Lxc__V1__GetInterfacesReply reply = pb_lxc_get_interfaces_reply();
+    auto reply = pb_lxc_get_interfaces_reply();
     const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, in->vmid);
     if (guest != NULL)
         ATL_TRY(module->driver->interfaces(&guest->run, atl_request_arena(request), &reply, err));

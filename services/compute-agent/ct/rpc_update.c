@@ -52,7 +52,7 @@ struct update_op { /* lives in the request's arena */
 
 static void answer_when_done(struct update_op *update_op)
 {
-    Atoll__Task__V1__Nothing reply = pb_task_nothing();
+    auto reply = pb_task_nothing();
     if (update_op->pending_frees > 0)
         return;
     if (update_op->error.code != ATL_OK)
@@ -80,7 +80,7 @@ static void on_volume_freed(const struct atl_reply *reply, void *user)
 /* The storage-agent keeps a volume that another guest owns or names. */
 static void free_volume(struct update_op *update_op, const char *volume)
 {
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    auto request = pb_storage_free_request();
     const struct atl_call_options options = {0};
     request.volid = atl_arena_strdup(atl_request_arena(update_op->request), volume);
     pb_storage_free_request_set_guest(&request, update_op->in->vmid);
@@ -109,7 +109,7 @@ static void drop_volume(struct update_op *update_op, const char *volid, struct a
 {
     struct compute_agent *compute = update_op->module->compute;
     struct atl_arena *arena = atl_request_arena(update_op->request);
-    Atoll__Bin__V1__KeepRequest request = pb_bin_keep_request();
+    auto request = pb_bin_keep_request();
     ATL_BUF_AT_EXIT struct atl_buf before = {0};
     if (atl_cluster_bin_days(compute_datacenter_text(compute)) == 0) {
         free_volume(update_op, volid);
@@ -342,7 +342,7 @@ static void on_volume_found(const struct atl_reply *reply, void *user)
 /* A referenced volume must exist. The size from the storage overrides the size in the request. */
 static void find_volume(struct update_op *update_op, char *volume)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const struct atl_call_options options = {.deadline = atl_request_remaining(update_op->request)};
     request.volid = volume;
     (void)atl_bus_call(update_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &request.base,
@@ -408,7 +408,7 @@ static void next_volume(struct update_op *update_op)
         free_volumes_and_fail(update_op);
         return;
     }
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     request.storage = atl_arena_strdup(arena, store);
     request.vmid = update_op->in->vmid;
     pb_storage_alloc_request_set_purpose(&request, "rootdir");

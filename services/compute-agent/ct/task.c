@@ -148,7 +148,7 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
         *ret_mount = entry;
         return ATL_OK;
     }
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     request.volid = atl_arena_strdup(&worker->arena, mount->volume);
     if (!compute_ct_task_is_running(worker, worker->vmid))
         pb_storage_path_request_set_holder_pid(&request, (uint32_t)getpid());
@@ -243,7 +243,7 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     struct compute_ct_plan plan;
     compute_ct_task_host_info(worker, config, &host_info);
     ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err));
-    Atoll__Lxc__V1__StartSpec spec = pb_lxc_start_spec();
+    auto spec = pb_lxc_start_spec();
     spec.mount = atl_arena_array(&worker->arena, Atoll__Lxc__V1__Mount *, plan.mount_count);
     for (size_t i = 0; i < plan.mount_count; i++) {
         ATL_TRY(compute_guest_pass_setting(

@@ -97,7 +97,7 @@ static enum atl_code set_up_guest(struct compute_ct_task *worker, struct atl_err
     Atoll__Lxc__V1__Mount *root = NULL;
     compute_ct_task_host_info(worker, config, &host_info);
     ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err));
-    Atoll__Lxc__V1__UnpackSpec spec = pb_lxc_unpack_spec();
+    auto spec = pb_lxc_unpack_spec();
     const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
     spec.setup = compute_ct_setup_build(config, worker->vmid, resolv, &worker->arena);
     pb_lxc_setup_set_first(spec.setup, true);

@@ -55,7 +55,7 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
                                   struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     request.storage = atl_arena_strdup(&worker->arena, store);
     request.vmid = worker->vmid;
     pb_storage_alloc_request_set_purpose(&request, "rootdir");
@@ -83,7 +83,7 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
 static enum atl_code read_size(struct compute_ct_task *worker, char *volume, char **size,
                                struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     request.volid = volume;
     ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, &worker->arena,
@@ -235,7 +235,7 @@ static enum atl_code unpack_staged(struct create_op *create_op, Atoll__Lxc__V1__
     struct compute_ct_task *worker = create_op->worker;
     Atoll__Lxc__V1__Mount staging = create_op->root;
     Atoll__Lxc__V1__Mount *mounts[] = {&staging};
-    Atoll__Storage__V1__PublishRequest request = pb_storage_publish_request();
+    auto request = pb_storage_publish_request();
     const ProtobufCMessage *output = NULL;
     staging.source = create_op->allocated_root->staging_path;
     spec.mount = mounts;
@@ -280,7 +280,7 @@ static enum atl_code fill_mount_points(struct create_op *create_op, const struct
 {
     struct compute_ct_task *worker = create_op->worker;
     const struct compute_ct_plan *plan = &create_op->plan;
-    Atoll__Lxc__V1__UnpackSpec spec = pb_lxc_unpack_spec();
+    auto spec = pb_lxc_unpack_spec();
     ATL_BUF_AT_EXIT struct atl_buf unread = {0};
     pb_lxc_unpack_spec_set_archive(&spec, "");
     spec.mount = atl_arena_array(&worker->arena, Atoll__Lxc__V1__Mount *, plan->mount_count);
@@ -307,7 +307,7 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     struct compute_ct_task *worker = create_op->worker;
     const Atoll__Lxc__V1__CreateRequest *create = worker->spec->create;
     const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
-    Atoll__Lxc__V1__UnpackSpec spec = pb_lxc_unpack_spec();
+    auto spec = pb_lxc_unpack_spec();
     Atoll__Lxc__V1__Mount *mounts[] = {&create_op->root};
     ATL_BUF_AT_EXIT struct atl_buf report = {0};
     pb_lxc_mount_set_slot(&create_op->root, "rootfs");
@@ -321,7 +321,7 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     spec.covered = atl_arena_array(&worker->arena, char *, create_op->plan.mount_count);
     for (size_t i = 1; i < create_op->plan.mount_count; i++)
         spec.covered[spec.n_covered++] = atl_arena_strdup(&worker->arena, create_op->plan.mounts[i].target);
-    Atoll__Lxc__V1__IdMap map = pb_lxc_id_map();
+    auto map = pb_lxc_id_map();
     if (create_op->map != NULL) {
         map = *create_op->map;
         spec.map = &map;

@@ -23,8 +23,8 @@ static enum atl_code describe_mount(struct compute_ct_task *worker, const struct
 static enum atl_code change_net(struct compute_ct_task *worker, const struct compute_ct_plug *change,
                                 Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)
 {
-    Atoll__Lxc__V1__NetSlot slot = pb_lxc_net_slot();
-    Atoll__Lxc__V1__Config only = pb_lxc_config();
+    auto slot = pb_lxc_net_slot();
+    auto only = pb_lxc_config();
     slot.index = change->index;
     slot.value = change->new_net ?: change->old_net;
     only.hostname = worker->doc.now->config->hostname;
@@ -47,7 +47,7 @@ static enum atl_code plug(struct compute_ct_task *worker, const struct compute_c
                           struct atl_error *err)
 {
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
-    Atoll__Lxc__V1__HotplugSpec spec = pb_lxc_hotplug_spec();
+    auto spec = pb_lxc_hotplug_spec();
     const struct atl_line *raw = NULL;
     const size_t raw_count = compute_ct_doc_raw(&worker->doc, &raw);
     struct compute_ct_host_info host_info;

@@ -15,7 +15,7 @@ static enum atl_code free_volume(struct compute_ct_task *worker, const char *vol
     if (compute_ct_volume_kind(volume) != COMPUTE_CT_VOLUME_EXISTING ||
         !compute_ct_volume_owned(volume, worker->vmid))
         return ATL_OK; /* a host folder, or a volume of another guest */
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    auto request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
     request.volid = atl_arena_strdup(&worker->arena, volume);
     pb_storage_free_request_set_guest(&request, worker->vmid);

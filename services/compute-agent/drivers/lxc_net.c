@@ -55,7 +55,7 @@ static void add_link(struct scan *scan, struct nlmsghdr *message)
     struct ifinfomsg *info = NLMSG_DATA(message);
     if (scan->reply->n_entry >= LINKS_MAX)
         return;
-    Atoll__Lxc__V1__InterfacesRow *row = pb_lxc_interfaces_row_new(scan->arena);
+    auto row = pb_lxc_interfaces_row_new(scan->arena);
     row->ip_addresses =
         atl_arena_array(scan->arena, Atoll__Lxc__V1__InterfacesRowIpAddressesEntry *, ADDRESSES_MAX);
     int remaining = (int)message->nlmsg_len - (int)NLMSG_LENGTH(sizeof(*info));
@@ -94,8 +94,7 @@ static void add_address(struct scan *scan, struct nlmsghdr *message)
     char text[INET6_ADDRSTRLEN];
     if (bytes == NULL || inet_ntop(info->ifa_family, bytes, text, sizeof text) == NULL)
         return;
-    Atoll__Lxc__V1__InterfacesRowIpAddressesEntry *entry =
-        pb_lxc_interfaces_row_ip_addresses_entry_new(scan->arena);
+    auto entry = pb_lxc_interfaces_row_ip_addresses_entry_new(scan->arena);
     entry->ip_address = atl_arena_strdup(scan->arena, text);
     entry->ip_address_type = atl_arena_strdup(scan->arena, v4 ? "inet" : "inet6");
     pb_lxc_interfaces_row_ip_addresses_entry_set_prefix(entry, info->ifa_prefixlen);

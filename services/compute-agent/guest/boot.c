@@ -148,7 +148,7 @@ static void on_quorum_reply(const struct atl_reply *reply, void *user)
 /* Guests may have moved while this node was off, so its saved copy of the tree must not start any. */
 static void check_quorum(struct compute_boot *boot)
 {
-    Atoll__Store__V1__GetRequest request = pb_store_get_request();
+    auto request = pb_store_get_request();
     pb_store_get_request_set_path(&request, "datacenter.cfg");
     pb_store_get_request_set_linearizable(&request, true);
     const struct atl_call_options options = {.deadline = 5 * ATL_SECOND};
@@ -217,7 +217,7 @@ static void on_storages(const struct atl_reply *reply, void *user)
 
 static void begin_round(struct compute_boot *boot)
 {
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    auto request = pb_storage_list_on_node_request();
     pb_storage_list_on_node_request_set_node(&request, boot->compute->options.node);
     pb_storage_list_on_node_request_set_enabled(&request, true);
     boot->inactive = (struct atl_list){0};

@@ -20,7 +20,7 @@ static void add_finding(const struct compute_guest_task *guest, bool is_fault, c
                         const char *text)
 {
     struct compute_check *check = guest->check;
-    Atoll__Start__V1__Finding *finding = pb_start_finding_new(&check->arena);
+    auto finding = pb_start_finding_new(&check->arena);
     const bool is_named = setting[0] == '\0' || atl_text_begins(text, setting);
     finding->vmid = guest->vmid;
     finding->is_fault = is_fault;

@@ -60,7 +60,7 @@ static void start_task(struct reserve_op *op, struct atl_revision reserved)
         options->answer(options->request, upid, options->user);
         return;
     }
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    auto reply = pb_task_task_ref();
     reply.upid = upid;
     atl_request_reply(options->request, &reply.base);
 }
@@ -217,7 +217,7 @@ void compute_guest_create(const struct compute_guest_create_options *options, co
         return;
     }
     /* Volumes and backups also appear without a record: by hand, with a new storage, or through a driver. */
-    Atoll__Storage__V1__FindRemainsRequest search = pb_storage_find_remains_request();
+    auto search = pb_storage_find_remains_request();
     pb_storage_find_remains_request_set_vmid(&search, options->vmid);
     (void)atl_bus_call(options->compute->bus, &atl_rpc_storage_v1_Remains_SearchIds, &search.base, NULL,
                        on_searched, op);

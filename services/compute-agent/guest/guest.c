@@ -78,7 +78,7 @@ bool compute_guest_skips_bin(const struct atl_request *request, bool is_for_good
 void compute_guest_release_volume(const struct compute_agent *compute, const char *volid)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     pb_storage_path_request_copy_volid(&request, &arena, volid);
     (void)atl_bus_call(compute->bus, &atl_rpc_storage_v1_Volumes_Release, &request.base,
                        &(const struct atl_call_options){0}, on_released, NULL);

@@ -111,7 +111,7 @@ enum atl_code compute_ha_add(struct atl_task *task, const struct compute_guest_k
                              bool started, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Ha__V1__AddResourceRequest request = pb_ha_add_resource_request();
+    auto request = pb_ha_add_resource_request();
     const ProtobufCMessage *reply = NULL;
     request.sid = atl_arena_format(&arena, "%s:%" PRIu32, kind->ha_type, vmid);
     request.state = atl_arena_strdup(&arena, started ? "started" : "stopped");
@@ -133,7 +133,7 @@ enum atl_code compute_ha_remove(struct atl_task *task, const struct compute_gues
                                 struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Ha__V1__RemoveResourceRequest request = pb_ha_remove_resource_request();
+    auto request = pb_ha_remove_resource_request();
     const ProtobufCMessage *reply = NULL;
     request.sid = atl_arena_format(&arena, "%s:%" PRIu32, kind->ha_type, vmid);
     atl_task_log(task, "removing the HA resource %s", request.sid);
@@ -155,7 +155,7 @@ bool compute_ha_forward(struct compute_agent *compute, struct atl_request *reque
         compute_preview_reply_stop(compute, request, params->kind, params->vmid);
         return true;
     }
-    Atoll__Ha__V1__HaTask spec = pb_ha_ha_task();
+    auto spec = pb_ha_ha_task();
     spec.sid = atl_arena_format(arena, "%s:%" PRIu32, params->kind->ha_type, params->vmid);
     spec.verb = atl_arena_strdup(arena, params->verb);
     spec.target = atl_arena_copy_text(arena, params->target);
@@ -170,7 +170,7 @@ bool compute_ha_forward(struct compute_agent *compute, struct atl_request *reque
 static enum atl_code set_state(struct atl_task *task, const Atoll__Ha__V1__HaTask *params, const char *state,
                                struct atl_arena *arena, struct atl_error *err)
 {
-    Atoll__Ha__V1__SetResourceRequest request = pb_ha_set_resource_request();
+    auto request = pb_ha_set_resource_request();
     const ProtobufCMessage *reply = NULL;
     request.sid = params->sid;
     request.state = atl_arena_strdup(arena, state);
@@ -181,7 +181,7 @@ static enum atl_code set_state(struct atl_task *task, const Atoll__Ha__V1__HaTas
 static enum atl_code request_stop(struct atl_task *task, const Atoll__Ha__V1__HaTask *params,
                                   struct atl_arena *arena, struct atl_error *err)
 {
-    Atoll__Ha__V1__StopRequest request = pb_ha_stop_request();
+    auto request = pb_ha_stop_request();
     const ProtobufCMessage *reply = NULL;
     if (strcmp(params->verb, "shutdown") == 0 && !params->has_timeout_s && !params->spare)
         return set_state(task, params, "stopped", arena, err);
@@ -196,7 +196,7 @@ static enum atl_code request_stop(struct atl_task *task, const Atoll__Ha__V1__Ha
 static enum atl_code request_migration(struct atl_task *task, const Atoll__Ha__V1__HaTask *params,
                                        struct atl_arena *arena, struct atl_error *err)
 {
-    Atoll__Ha__V1__MoveRequest request = pb_ha_move_request();
+    auto request = pb_ha_move_request();
     const ProtobufCMessage *output = NULL;
     request.sid = params->sid;
     request.node = params->target;
@@ -217,7 +217,7 @@ static enum atl_code request_migration(struct atl_task *task, const Atoll__Ha__V
 static enum atl_code read_resource(struct atl_task *task, const char *sid, struct atl_arena *arena,
                                    const Atoll__Ha__V1__ResourceRecord **ret_resource, struct atl_error *err)
 {
-    Atoll__Store__V1__GetRequest request = pb_store_get_request();
+    auto request = pb_store_get_request();
     const ProtobufCMessage *output = NULL;
     request.path = atl_arena_format(arena, ATL_HA_RESOURCE_RECORD "%s", sid);
     enum atl_code code =
@@ -332,7 +332,7 @@ struct guests_op {
 static void add_state(const char *ha_type, uint32_t vmid, bool is_known, bool is_running, void *user)
 {
     struct guests_op *op = user;
-    Atoll__Ha__V1__LocalGuest *guest = pb_ha_local_guest_new(op->arena);
+    auto guest = pb_ha_local_guest_new(op->arena);
     guest->vmid = vmid;
     pb_ha_local_guest_set_type(guest, ha_type);
     if (is_known)

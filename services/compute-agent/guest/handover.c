@@ -51,7 +51,7 @@ enum atl_code compute_handover_clone(struct compute_guest_task *clone, const cha
 static enum atl_code read_linearizable(const struct compute_handover *handover, const char *path,
                                        bool *ret_found, struct atl_file *ret_file, struct atl_error *err)
 {
-    Atoll__Store__V1__GetRequest request = pb_store_get_request();
+    auto request = pb_store_get_request();
     const ProtobufCMessage *output = NULL;
     request.path = atl_arena_strdup(handover->arena, path);
     pb_store_get_request_set_linearizable(&request, true);

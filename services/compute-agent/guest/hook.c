@@ -21,7 +21,7 @@ bool compute_is_snippet(const char *volid)
 enum atl_code compute_guest_find_snippet(struct compute_guest_task *guest, const char *volid,
                                          const char **ret_path, struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     if (!compute_is_snippet(volid))
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a snippet; write STORAGE:snippets/NAME",
@@ -75,7 +75,7 @@ void compute_guest_check_hookscript(const struct compute_agent *compute, struct 
     }
     struct check_op *op = atl_arena_new(arena, struct check_op);
     *op = (struct check_op){.request = request, .then = then, .user = user};
-    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    auto path = pb_storage_path_request();
     pb_storage_path_request_copy_volid(&path, arena, wanted);
     (void)atl_bus_call(compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
                        &(const struct atl_call_options){.deadline = 10 * ATL_SECOND}, on_snippet, op);

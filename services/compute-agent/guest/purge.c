@@ -65,7 +65,7 @@ void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges)
     if (!purges)
         return;
 
-    Atoll__Backup__V1__ForgetGuestRequest request = pb_backup_forget_guest_request();
+    auto request = pb_backup_forget_guest_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_backup_v1_JobPurge_ForgetGuest, .input = &request.base, .to_the_end = true};
     const ProtobufCMessage *reply = NULL;

@@ -244,7 +244,7 @@ static void on_storages_listed(const struct atl_reply *reply, void *user)
 /* While a repair has failed, asks which storages are silent, so that their return ends the pause. */
 static void watch_storages(struct compute_repairs *repairs)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    auto request = pb_storage_list_of_guest_request();
     for (const struct suspect *suspect = repairs->suspects; suspect != NULL; suspect = suspect->next)
         for (size_t i = 0; suspect->vmid != 0 && i < suspect->state.count; i++)
             if (suspect->state.items[i].failures > 0)
@@ -370,12 +370,12 @@ static void list_unfinished(struct compute_repairs *repairs, struct atl_request 
                             const Atoll__Guest__V1__ListUnfinishedRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Guest__V1__ListUnfinishedReply reply = pb_guest_list_unfinished_reply();
+    auto reply = pb_guest_list_unfinished_reply();
     size_t capacity = 0;
     for (struct suspect *suspect = repairs->suspects; suspect != NULL; suspect = suspect->next) {
         for (struct compute_unfinished *item = suspect->state.items;
              item < suspect->state.items + suspect->state.count; item++) {
-            Atoll__Guest__V1__Unfinished *row = pb_guest_unfinished_new(arena);
+            auto row = pb_guest_unfinished_new(arena);
             row->vmid = suspect->vmid;
             row->operation = item->operation;
             row->attempts = item->failures;

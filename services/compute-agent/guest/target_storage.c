@@ -33,7 +33,7 @@ void compute_check_target_storage(const struct compute_target_storage *target)
     }
     struct compute_target_storage *kept =
         atl_arena_copy(atl_request_arena(target->request), target, sizeof *target);
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     pb_storage_check_request_set_storage(&request, target->storage);
     pb_storage_check_request_set_content(&request, target->content);
     (void)atl_bus_call(target->compute->bus, &atl_rpc_storage_v1_Volumes_Check, &request.base,

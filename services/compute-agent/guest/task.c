@@ -103,7 +103,7 @@ static enum atl_code check_growth(struct compute_guest_task *guest,
 enum atl_code compute_guest_check_file(struct compute_guest_task *guest, const struct atl_buf *text,
                                        struct atl_error *err)
 {
-    Atoll__Pool__V1__CheckGrowthRequest request = pb_pool_check_growth_request();
+    auto request = pb_pool_check_growth_request();
     pb_pool_check_growth_request_set_content(&request, (const uint8_t *)text->data, text->length);
     return check_growth(guest, &request, err);
 }
@@ -111,7 +111,7 @@ enum atl_code compute_guest_check_file(struct compute_guest_task *guest, const s
 enum atl_code compute_guest_check_resize(struct compute_guest_task *guest, uint64_t now_bytes,
                                          uint64_t size_bytes, struct atl_error *err)
 {
-    Atoll__Pool__V1__CheckGrowthRequest request = pb_pool_check_growth_request();
+    auto request = pb_pool_check_growth_request();
     pb_pool_check_growth_request_set_more_bytes(&request,
                                                 size_bytes > now_bytes ? size_bytes - now_bytes : 0);
     return check_growth(guest, &request, err);
@@ -156,7 +156,7 @@ enum atl_code compute_guest_write_both(const struct compute_guest_task *guest, c
 enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, const char *former,
                                    struct atl_error *err)
 {
-    Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();
+    auto request = pb_storage_find_remains_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Remains_DescribeId, .input = &request.base, .to_the_end = true};
     const ProtobufCMessage *output = NULL;

@@ -108,7 +108,7 @@ static enum atl_code move_volumes_in(struct compute_guest_task *guest, struct at
 {
     Atoll__Bin__V1__Record *record = entry->record;
     for (size_t i = record->n_volume; i > 0; i--) {
-        Atoll__Storage__V1__BinRequest request = pb_storage_bin_request();
+        auto request = pb_storage_bin_request();
         const ProtobufCMessage *output = NULL;
         struct atl_error cause = {0};
         request.volume = record->volume[i - 1];
@@ -147,7 +147,7 @@ static enum atl_code delete_placeholder(struct compute_guest_task *guest, struct
 
 char *compute_bin_describe_former(const struct compute_guest_task *guest, bool purges)
 {
-    Atoll__Bin__V1__Record record = pb_bin_record();
+    auto record = pb_bin_record();
     const char *jobs = "";
     record.vmid = guest->vmid;
     record.leaves_jobs = purges;
@@ -200,7 +200,7 @@ struct examined {
 
 static void examine_once(struct compute_guest_task *guest, const char *volid, struct examined *examined)
 {
-    Atoll__Storage__V1__ExamineRequest request = pb_storage_examine_request();
+    auto request = pb_storage_examine_request();
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
     for (size_t i = 0; i < examined->count; i++)
@@ -212,7 +212,7 @@ static void examine_once(struct compute_guest_task *guest, const char *volid, st
     request.guest = guest->vmid;
     if (compute_bin_call_storage(guest, &atl_rpc_storage_v1_BinVolumes_Examine, &request.base,
                                  guest->file.revision, &output, &error) != ATL_OK) {
-        Atoll__Bin__V1__VolumeFacts *unread = pb_bin_volume_facts_new(guest->arena);
+        auto unread = pb_bin_volume_facts_new(guest->arena);
         pb_bin_volume_facts_copy_error(unread, guest->arena, error.text);
         pb_bin_volume_facts_set_is_missing(unread, error.code == ATL_E_ABSENT || error.code == ATL_E_INVALID);
         output = &unread->base;
@@ -266,7 +266,7 @@ static void note_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Record
     if (fate != ATL_BIN_IS_KEPT || is_disposable)
         return;
 
-    Atoll__Bin__V1__Volume *volume = pb_bin_volume_new(guest->arena);
+    auto volume = pb_bin_volume_new(guest->arena);
     pb_bin_volume_set_volid(volume, volid);
     volume->kept = atl_bin_name_volume(record->id, record->n_volume, volid, guest->arena);
     pb_bin_volume_set_used_bytes(volume, facts->used_bytes);
@@ -282,7 +282,7 @@ static enum atl_code note_fleet(struct compute_guest_task *guest, Atoll__Bin__V1
                                 struct atl_error *err)
 {
     struct atl_guest_owners owners = {.arena = guest->arena};
-    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    auto list = pb_store_list_request();
     const char *fleets = NULL;
     ATL_TRY(compute_bin_read_text(guest, "fleets.cfg", &fleets, err));
     atl_guest_owners_add(&owners, "fleets.cfg", fleets, strlen(fleets));
@@ -323,7 +323,7 @@ static Atoll__Bin__V1__Record *begin_record(struct compute_guest_task *guest,
 {
     uint32_t random = 0;
     atl_random_bytes_or_abort(&random, sizeof random);
-    Atoll__Bin__V1__Record *record = pb_bin_record_new(guest->arena);
+    auto record = pb_bin_record_new(guest->arena);
     record->id = atl_arena_format(guest->arena, "%" PRIu32 "-%06" PRIx32, guest->vmid, random >> 8);
     atl_bin_set_state(record, ATL_BIN_MOVING);
     pb_bin_record_set_type(record, guest->kind == &compute_vm_kind ? "qemu" : "lxc");

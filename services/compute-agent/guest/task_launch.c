@@ -46,7 +46,7 @@ enum atl_code compute_guest_download_image(struct atl_task *task, const Atoll__I
                                            struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Image__V1__BeginRequest request = pb_image_begin_request();
+    auto request = pb_image_begin_request();
     const ProtobufCMessage *output = NULL;
     if (launch == NULL || launch->download == NULL)
         return ATL_OK;

@@ -41,7 +41,7 @@ static const void *call_for_backups(const struct backup_search *search, const st
 static void list_backups_on(struct backup_search *search, char *storage)
 {
     const struct compute_guest_task *guest = search->guest;
-    Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+    auto request = pb_storage_list_content_request();
     request.storage = storage;
     pb_storage_list_content_request_set_node(&request, guest->node);
     pb_storage_list_content_request_set_content(&request, "backup");
@@ -66,7 +66,7 @@ static int compare_backup_ages(const void *a, const void *b)
 
 static void list_own_backups(struct backup_search *search)
 {
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    auto request = pb_storage_list_on_node_request();
     pb_storage_list_on_node_request_set_node(&request, search->guest->node);
     pb_storage_list_on_node_request_set_enabled(&request, true);
     pb_storage_list_on_node_request_set_content(&request, "backup");
@@ -107,7 +107,7 @@ static bool ct_backup_has(const char *config, const char *volid, struct atl_aren
 /* Returns NULL if the backup cannot be read. */
 static const char *read_saved_config(const struct backup_search *search, char *volid)
 {
-    Atoll__Backup__V1__ExtractConfigRequest request = pb_backup_extract_config_request();
+    auto request = pb_backup_extract_config_request();
     pb_backup_extract_config_request_set_node(&request, search->guest->node);
     request.volume = volid;
     const Atoll__Backup__V1__ExtractConfigReply *reply =

@@ -14,7 +14,7 @@ static enum atl_code free_volume(struct compute_guest_task *guest, const char *v
     struct atl_wait wait = atl_wait_tries(100, 100 * ATL_MS);
     const struct atl_call_options options = {
         .node = guest->storage_node, .task = atl_task_upid(guest->task), .min_revision = guest->bin_revision};
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    auto request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
     struct atl_bus *bus = NULL;
     ATL_TRY(atl_task_bus(guest->task, &bus, err));
@@ -63,7 +63,7 @@ bool compute_guest_free_volumes(struct compute_guest_task *guest, const char *co
 enum atl_code compute_guest_free_unreferenced(struct compute_guest_task *guest, bool *ret_complete,
                                               struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    auto request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = guest->vmid;
     *ret_complete = true;

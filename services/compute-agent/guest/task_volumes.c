@@ -23,8 +23,8 @@ static enum atl_code call_to_the_end(struct compute_guest_task *guest, const str
 static enum atl_code wait_for_job(struct compute_guest_task *guest, char *job, const char *label,
                                   bool cancellable, struct atl_error *err)
 {
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
-    Atoll__Storage__V1__ImportCancelRequest cancel = pb_storage_import_cancel_request();
+    auto request = pb_storage_import_wait_request();
+    auto cancel = pb_storage_import_cancel_request();
     request.job = cancel.job = job;
     pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
     for (;;) {
@@ -58,7 +58,7 @@ static enum atl_code run_step(struct compute_guest_task *guest, enum compute_vol
         [COMPUTE_VOLUME_DELETE_SNAPSHOT] = {&atl_rpc_storage_v1_Volumes_DeleteSnapshot,
                                             "removing the snapshot of"},
     };
-    Atoll__Storage__V1__SnapshotRequest request = pb_storage_snapshot_request();
+    auto request = pb_storage_snapshot_request();
     const ProtobufCMessage *output = NULL;
     bool cancellable = step != COMPUTE_VOLUME_DELETE_SNAPSHOT;
     pb_storage_snapshot_request_copy_volid(&request, guest->arena, volid);
@@ -88,7 +88,7 @@ enum atl_code compute_guest_roll_back_volume(struct compute_guest_task *guest, c
 enum atl_code compute_guest_check_no_clones(struct compute_guest_task *guest, const char *volid,
                                             struct atl_error *err)
 {
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    auto request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_free_request_set_volid(&request, volid);
     pb_storage_free_request_set_guest(&request, guest->vmid);
@@ -157,7 +157,7 @@ enum atl_code compute_guest_call_volume(struct compute_guest_task *guest, const 
                                         const char *volid, const Atoll__Storage__V1__VolumeInfo **ret_info,
                                         struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_path_request_copy_volid(&request, guest->arena, volid);
     ATL_TRY(call_to_the_end(guest, rpc, &request.base, &output, err));
@@ -174,7 +174,7 @@ uint64_t compute_scratch_room(uint64_t avail_bytes, uint64_t total_bytes)
 bool compute_scratch_lacks_room(struct compute_guest_task *guest, const char *storage, bool is_device)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_check_request_set_storage(&request, storage);
     if (atl_task_call(guest->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, ATL_SECOND, &arena,
@@ -189,7 +189,7 @@ enum atl_code compute_guest_check_storage(struct compute_guest_task *guest, cons
                                           const char *node, const Atoll__Storage__V1__CheckReply **ret_status,
                                           struct atl_error *err)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_check_request_set_storage(&request, storage);
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Check,
@@ -223,7 +223,7 @@ enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
                                          const Atoll__Storage__V1__ListOfGuestReply **ret_list,
                                          struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    auto request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = guest->vmid;
     ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, &output, err));
@@ -234,7 +234,7 @@ enum atl_code compute_guest_list_volumes(struct compute_guest_task *guest,
 enum atl_code compute_guest_link_volume(struct compute_guest_task *guest, const char *base, uint32_t vmid,
                                         const char **ret_volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__LinkRequest request = pb_storage_link_request();
+    auto request = pb_storage_link_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_link_request_set_volid(&request, base);
     request.vmid = vmid;
@@ -248,7 +248,7 @@ enum atl_code compute_guest_link_volume(struct compute_guest_task *guest, const 
 enum atl_code compute_guest_rename_volume(struct compute_guest_task *guest, const char *volid, uint32_t vmid,
                                           const char **new_volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__RenameRequest request = pb_storage_rename_request();
+    auto request = pb_storage_rename_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_rename_request_set_volid(&request, volid);
     pb_storage_rename_request_set_to(&request, *new_volid);
@@ -273,7 +273,7 @@ static enum atl_code call_resize(struct compute_guest_task *guest, Atoll__Storag
 enum atl_code compute_guest_resize_volume(struct compute_guest_task *guest, const char *volid, bool is_open,
                                           uint64_t *size_bytes, struct atl_error *err)
 {
-    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+    auto request = pb_storage_resize_request();
     pb_storage_resize_request_set_volid(&request, volid);
     pb_storage_resize_request_set_is_open(&request, is_open);
     return call_resize(guest, &request, size_bytes, err);
@@ -282,7 +282,7 @@ enum atl_code compute_guest_resize_volume(struct compute_guest_task *guest, cons
 enum atl_code compute_guest_fit_quota(struct compute_guest_task *guest, const char *volid,
                                       uint64_t *size_bytes, struct atl_error *err)
 {
-    Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+    auto request = pb_storage_resize_request();
     pb_storage_resize_request_set_volid(&request, volid);
     pb_storage_resize_request_set_fits_quota(&request, true);
     return call_resize(guest, &request, size_bytes, err);
@@ -304,7 +304,7 @@ enum atl_code compute_guest_prepare_volume(struct compute_guest_task *guest, con
                                            const Atoll__Storage__V1__VolumeInfo **ret_info,
                                            struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     pb_storage_path_request_set_volid(&request, volid);
     pb_storage_path_request_set_snapshot(&request, snapshot);
     return prepare_volume(guest, &request, ret_info, err);
@@ -313,7 +313,7 @@ enum atl_code compute_guest_prepare_volume(struct compute_guest_task *guest, con
 enum atl_code compute_guest_prepare_source(struct compute_guest_task *guest, const char *volid,
                                            struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     pb_storage_path_request_set_volid(&request, volid);
     pb_storage_path_request_set_only_reads(&request, true);
@@ -323,7 +323,7 @@ enum atl_code compute_guest_prepare_source(struct compute_guest_task *guest, con
 enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
                                       const struct compute_volume_copy *copy, struct atl_error *err)
 {
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+    auto request = pb_storage_import_wait_request();
     pb_storage_import_wait_request_copy_job(&request, guest->arena, copy->job);
     pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
     for (bool done = false; !done;) {
@@ -346,7 +346,7 @@ enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
 
 void compute_guest_cancel_copy(struct compute_guest_task *guest, const char *job)
 {
-    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
+    auto request = pb_storage_import_cancel_request();
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
     pb_storage_import_cancel_request_copy_job(&request, guest->arena, job);
@@ -357,7 +357,7 @@ void compute_guest_cancel_copy(struct compute_guest_task *guest, const char *job
 
 enum atl_code compute_guest_stop_volume_jobs(struct compute_guest_task *guest, struct atl_error *err)
 {
-    Atoll__Storage__V1__StopImportsRequest request = pb_storage_stop_imports_request();
+    auto request = pb_storage_stop_imports_request();
     request.vmid = guest->vmid;
     struct atl_wait wait = atl_wait_tries(STOP_TRIES, 100 * ATL_MS);
     do {

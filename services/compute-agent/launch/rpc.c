@@ -103,7 +103,7 @@ static enum atl_code create_container(struct launch_op *op)
 
 static enum atl_code preview_vm(struct launch_op *op)
 {
-    Atoll__Qemu__V1__PreviewReply reply = pb_qemu_preview_reply();
+    auto reply = pb_qemu_preview_reply();
     struct compute_launch_plan plan;
     ATL_TRY(apply_preset(op, NULL, &plan));
     pb_qemu_preview_reply_set_drive(&reply, plan.drive);
@@ -113,7 +113,7 @@ static enum atl_code preview_vm(struct launch_op *op)
 
 static enum atl_code preview_container(struct launch_op *op)
 {
-    Atoll__Lxc__V1__PreviewReply reply = pb_lxc_preview_reply();
+    auto reply = pb_lxc_preview_reply();
     struct compute_launch_plan plan;
     ATL_TRY(apply_preset(op, NULL, &plan));
     pb_lxc_preview_reply_set_drive(&reply, plan.drive);
@@ -181,7 +181,7 @@ static struct launch_op *begin_launch(const struct launch_op *begun,
 static void handle_cpu_level(struct compute_agent *compute, struct atl_request *request,
                              const Atoll__Qemu__V1__CpuLevelRequest *)
 {
-    Atoll__Qemu__V1__CpuLevel reply = pb_qemu_cpu_level();
+    auto reply = pb_qemu_cpu_level();
     pb_qemu_cpu_level_set_model(&reply, compute_own_cpu_level(compute, atl_request_arena(request)));
     atl_request_reply(request, &reply.base);
 }
@@ -204,7 +204,7 @@ static void ask_cpu_levels(struct launch_op *op)
 static void handle_launch_vm(struct compute_agent *compute, struct atl_request *request,
                              const Atoll__Qemu__V1__LaunchRequest *in)
 {
-    Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
+    auto resolve = pb_image_resolve_request();
     const struct compute_launch_facts facts = {.kind = "vm",
                                                .preset = in->preset,
                                                .bridge = in->bridge,
@@ -225,7 +225,7 @@ static void handle_launch_vm(struct compute_agent *compute, struct atl_request *
 static void handle_launch_container(struct compute_agent *compute, struct atl_request *request,
                                     const Atoll__Lxc__V1__LaunchRequest *in)
 {
-    Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
+    auto resolve = pb_image_resolve_request();
     const struct compute_launch_facts facts = {.kind = "ct",
                                                .preset = in->preset,
                                                .bridge = in->bridge,
@@ -246,7 +246,7 @@ static void handle_launch_container(struct compute_agent *compute, struct atl_re
 static void begin_preview(struct compute_agent *compute, struct atl_request *request,
                           const Atoll__Guest__V1__PreviewRequest *in, bool is_vm)
 {
-    Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
+    auto resolve = pb_image_resolve_request();
     const struct launch_op begun = {.compute = compute,
                                     .request = request,
                                     .finish = is_vm ? preview_vm : preview_container,

@@ -23,7 +23,7 @@ static enum atl_code apply_advice(const struct advice_op *op, const Atoll__Qemu_
     for (size_t i = 0; i < list->n_entry; i++) {
         if (strcmp(list->entry[i]->id, op->apply->id) != 0)
             continue;
-        Atoll__Qemu__V1__UpdateConfigRequest *change = pb_qemu_update_config_request_new(arena);
+        auto change = pb_qemu_update_config_request_new(arena);
         ATL_TRY(compute_advice_to_change(list->entry[i], arena, change, err));
         change->node = op->apply->node;
         change->vmid = op->apply->vmid;

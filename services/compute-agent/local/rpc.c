@@ -44,7 +44,7 @@ static void reply_entrance(struct compute_agent *compute, struct atl_request *re
         atl_request_fail(request, &error, NULL);
         return;
     }
-    Atoll__Local__V1__Entrance reply = pb_local_entrance();
+    auto reply = pb_local_entrance();
     reply.lxc_path = module->host.run_dir;
     reply.pid = (uint32_t)guest->run.init;
     reply.started = guest->run.init_start;
@@ -86,10 +86,10 @@ static void rpc_cpusets(struct compute_agent *compute, struct atl_request *reque
 {
     struct compute_ct_module *module = compute_module_state(compute, &compute_ct_module);
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Local__V1__CpusetsReply reply = pb_local_cpusets_reply();
+    auto reply = pb_local_cpusets_reply();
     size_t capacity = 0;
     for (size_t i = 0; i < compute_guest_info_count(module->infos); i++) {
-        Atoll__Local__V1__CpusetRow *row = pb_local_cpuset_row_new(arena);
+        auto row = pb_local_cpuset_row_new(arena);
         row->vmid = compute_guest_info_at(module->infos, i)->vmid;
         const struct compute_ct_guest *guest = compute_ct_find_guest(module, row->vmid);
         row->cpus = guest != NULL ? read_allowed_cpus(guest->run.init, arena) : NULL;
@@ -131,7 +131,7 @@ static void start_mount_task(struct compute_agent *compute, struct atl_request *
                              const ProtobufCMessage *input, const char *type)
 {
     Atoll__Local__V1__MountRequest in = *(const Atoll__Local__V1__MountRequest *)input;
-    Atoll__Local__V1__Work work = pb_local_work();
+    auto work = pb_local_work();
     work.mount = &in;
     start_task(compute, request, &compute_ct_kind, type, in.vmid, work);
 }
@@ -158,7 +158,7 @@ static void rpc_fsck(struct compute_agent *compute, struct atl_request *request,
                      const Atoll__Local__V1__FsckRequest *params)
 {
     Atoll__Local__V1__FsckRequest in = *params;
-    Atoll__Local__V1__Work work = pb_local_work();
+    auto work = pb_local_work();
     work.fsck = &in;
     start_task(compute, request, &compute_ct_kind, "vzfsck", in.vmid, work);
 }
@@ -167,7 +167,7 @@ static void rpc_fstrim(struct compute_agent *compute, struct atl_request *reques
                        const Atoll__Local__V1__FstrimRequest *params)
 {
     Atoll__Local__V1__FstrimRequest in = *params;
-    Atoll__Local__V1__Work work = pb_local_work();
+    auto work = pb_local_work();
     work.fstrim = &in;
     start_task(compute, request, &compute_ct_kind, "vzfstrim", in.vmid, work);
 }
@@ -176,7 +176,7 @@ static void rpc_showcmd(struct compute_agent *compute, struct atl_request *reque
                         const Atoll__Local__V1__ShowcmdRequest *params)
 {
     Atoll__Local__V1__ShowcmdRequest in = *params;
-    Atoll__Local__V1__Work work = pb_local_work();
+    auto work = pb_local_work();
     work.showcmd = &in;
     start_task(compute, request, &compute_vm_kind, "qmshowcmd", in.vmid, work);
 }
@@ -187,7 +187,7 @@ static void start_rescan(struct compute_agent *compute, struct atl_request *requ
 {
     const char *type = kind == &compute_ct_kind ? "vzrescan" : "qmrescan";
     Atoll__Local__V1__RescanRequest in = *(const Atoll__Local__V1__RescanRequest *)input;
-    Atoll__Local__V1__Work work = pb_local_work();
+    auto work = pb_local_work();
     work.rescan = &in;
     if (in.has_vmid) {
         start_task(compute, request, kind, type, in.vmid, work);

@@ -31,7 +31,7 @@ static Atoll__Qemu__V1__UnfitNode *disallow_node(Atoll__Qemu__V1__MigratePrecond
         return NULL; /* it is not a target */
 
     reply->n_allowed_nodes = kept;
-    Atoll__Qemu__V1__UnfitNodeEntry *entry = pb_qemu_unfit_node_entry_new(arena);
+    auto entry = pb_qemu_unfit_node_entry_new(arena);
     entry->key = node;
     entry->value = pb_qemu_unfit_node_new(arena);
     unfit->entry[unfit->n_entry++] = entry;
@@ -51,7 +51,7 @@ static void add_move_effects(Atoll__Qemu__V1__MigratePreconditionReply *reply,
     node->blocking_ha_resources = atl_arena_array(arena, Atoll__Qemu__V1__BlockingResource *, count);
     node->n_blocking_ha_resources = count;
     for (size_t i = 0; i < count; i++) {
-        Atoll__Qemu__V1__BlockingResource *one = pb_qemu_blocking_resource_new(arena);
+        auto one = pb_qemu_blocking_resource_new(arena);
         one->sid = move->blocking_resources[i]->sid;
         one->cause = move->blocking_resources[i]->cause;
         node->blocking_ha_resources[i] = one;
@@ -79,7 +79,7 @@ void compute_vm_affinity_reply(struct compute_agent *compute, struct atl_request
     struct affinity_op *affinity_op = atl_arena_new(arena, struct affinity_op);
     *affinity_op = (struct affinity_op){.request = request, .reply = *reply};
     const Atoll__Qemu__V1__UnfitNodeMap *unfit = reply->not_allowed_nodes;
-    Atoll__Ha__V1__EffectsRequest input = pb_ha_effects_request();
+    auto input = pb_ha_effects_request();
     input.sid = atl_arena_format(arena, "vm:%" PRIu32, vmid);
     input.target = atl_arena_array(arena, char *, reply->n_allowed_nodes + unfit->n_entry + 1);
     for (size_t i = 0; i < reply->n_allowed_nodes; i++)

@@ -78,7 +78,7 @@ bool compute_ct_move_load_notes(struct compute_ct_move_op *move_op, const char *
 enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, const char ***ret_volumes,
                                           struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    auto request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = move_op->worker->vmid;
     ATL_TRY(compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, true,
@@ -115,7 +115,7 @@ static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const
 {
     struct atl_arena *arena = &move_op->worker->arena;
     const ProtobufCMessage *output = NULL;
-    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    auto request = pb_storage_receive_request();
     request.storage = atl_arena_strdup(arena, move->to_storage);
     request.vmid = move_op->worker->vmid;
     pb_storage_receive_request_set_purpose(&request, "rootdir");
@@ -164,7 +164,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
 
     compute_crash_at_step(worker->task, "ct-offered");
     ATL_TRY(compute_ct_move_save_notes(move_op, err));
-    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    auto request = pb_storage_send_request();
     request.volid = atl_arena_strdup(&worker->arena, move->volid);
     pb_storage_send_request_copy_snapshot(&request, &worker->arena, snapshot);
     request.offer = receiver->offer;
@@ -225,8 +225,8 @@ enum atl_code compute_ct_move_send(struct compute_ct_move_op *move_op, struct at
 /* Cancels the receive job on the target and waits for its end. */
 static enum atl_code cancel_target_job(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
-    Atoll__Storage__V1__ImportCancelRequest cancel = pb_storage_import_cancel_request();
-    Atoll__Storage__V1__ImportWaitRequest wait = pb_storage_import_wait_request();
+    auto cancel = pb_storage_import_cancel_request();
+    auto wait = pb_storage_import_wait_request();
     const ProtobufCMessage *output = NULL;
     if (move_op->job == NULL)
         return ATL_OK;
@@ -262,7 +262,7 @@ void compute_ct_move_clean_target(struct compute_ct_move_op *move_op)
         code = compute_ct_move_list_target(move_op, &volumes, &error);
 
     for (size_t i = 0; code == ATL_OK && volumes[i] != NULL; i++) {
-        Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+        auto request = pb_storage_free_request();
         const ProtobufCMessage *output = NULL;
         if (is_kept(move_op, volumes[i]))
             continue;

@@ -45,7 +45,7 @@ static enum atl_code call_service(const struct turn *turn, const struct atl_rpc 
 static enum atl_code admit_command(const struct turn *turn, const Atoll__Remote__V1__AdmitReply **ret_reply,
                                    struct atl_error *err)
 {
-    Atoll__Remote__V1__AdmitRequest request = pb_remote_admit_request();
+    auto request = pb_remote_admit_request();
     pb_remote_admit_request_set_upid(&request, atl_task_upid(turn->task));
     request.storage = turn->command.storages;
     request.n_storage = turn->command.storage_count;
@@ -66,7 +66,7 @@ static enum atl_code choose_limit(struct turn *turn, struct atl_error *err)
     ATL_TRY(admit_command(turn, &admitted, err));
     uint64_t limit = compute_control_lower_limit(turn->command.limit_kib_s, admitted->limit_kib_s);
     for (size_t i = 0; i < turn->command.storage_count; i++) {
-        Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+        auto request = pb_storage_check_request();
         const Atoll__Storage__V1__CheckReply *storage = NULL;
         request.storage = turn->command.storages[i];
         ATL_TRY(call_service(turn, &atl_rpc_storage_v1_Volumes_Check, &request.base, &storage, err));
@@ -119,7 +119,7 @@ static enum atl_code begin_import(struct turn *turn, struct atl_error *err)
         return atl_fail(err, ATL_E_UNAVAILABLE, "storage",
                         "'%s' could not be read when the move began; try again", command->storages[0]);
 
-    Atoll__Remote__V1__ImportRequest request = pb_remote_import_request();
+    auto request = pb_remote_import_request();
     request.storage = command->storages[0];
     request.vmid = tunnel->guest.vmid;
     request.is_container = tunnel->guest.kind == &compute_ct_kind;

@@ -79,7 +79,7 @@ void compute_ct_rpc_migrate(struct atl_request *request, const ProtobufCMessage 
     }
 
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, arena);
-    Atoll__Lxc__V1__MoveSpec move = pb_lxc_move_spec();
+    auto move = pb_lxc_move_spec();
     pb_lxc_task_spec_set_timeout_s(spec, in->has_timeout ? in->timeout : SHUTDOWN_S);
     spec->move = &move;
     move.target = in->target;
@@ -162,7 +162,7 @@ static void handle_survey(struct compute_ct_module *module, struct atl_request *
                           const Atoll__Lxc__V1__SurveyRequest *in)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Lxc__V1__SurveyReply reply = pb_lxc_survey_reply();
+    auto reply = pb_lxc_survey_reply();
     reply.missing_bridge = atl_arena_array(arena, char *, in->n_bridge + 1);
     for (size_t i = 0; i < in->n_bridge; i++)
         if (!has_bridge(in->bridge[i]))
@@ -187,7 +187,7 @@ static enum atl_code handle_wake(struct compute_ct_module *module, struct atl_re
     ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
     if (compute_ct_refresh_guest(module, in->vmid) == NULL && !is_starting(module, in->vmid))
         compute_ct_prepare_internal_start(module, in->vmid);
-    Atoll__Lxc__V1__WakeReply reply = pb_lxc_wake_reply();
+    auto reply = pb_lxc_wake_reply();
     return atl_request_reply(request, &reply.base);
 }
 
@@ -196,7 +196,7 @@ static void handle_look(struct compute_ct_module *module, struct atl_request *re
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_task_info info;
-    Atoll__Lxc__V1__LookReply reply = pb_lxc_look_reply();
+    auto reply = pb_lxc_look_reply();
     reply.starting = is_starting(module, in->vmid);
     reply.running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (!reply.running && !reply.starting && compute_task_newest(module->compute, "vzstart", in->vmid, &info))

@@ -42,7 +42,7 @@ static void add_volumes(struct check_op *check_op, const struct compute_ct_doc *
                 atl_arena_strdup(check_op->arena, moves[i].name);
             continue;
         }
-        Atoll__Lxc__V1__LocalVolume *disk = pb_lxc_local_volume_new(check_op->arena);
+        auto disk = pb_lxc_local_volume_new(check_op->arena);
         disk->volid = atl_arena_strdup(check_op->arena, moves[i].volid);
         disk->is_unused = atl_text_begins(moves[i].name, "unused");
         reply->local_disks[reply->n_local_disks++] = disk;
@@ -55,7 +55,7 @@ static void add_node(struct check_op *check_op, const char *node)
     const char **missing =
         compute_move_unavailable(check_op->volumes, check_op->volume_count, check_op->storage_configs,
                                  check_op->storage_count, node, check_op->arena);
-    Atoll__Lxc__V1__UnfitNode *why = pb_lxc_unfit_node_new(check_op->arena);
+    auto why = pb_lxc_unfit_node_new(check_op->arena);
     for (const struct atl_vnet_tie *tie = check_op->vnets; tie->key != NULL; tie++)
         if (!atl_list_has(&tie->nodes, node))
             pb_lxc_unfit_node_add_obstacles(
@@ -71,7 +71,7 @@ static void add_node(struct check_op *check_op, const char *node)
         why->unavailable_storages[why->n_unavailable_storages++] =
             atl_arena_strdup(check_op->arena, *missing);
 
-    Atoll__Lxc__V1__UnfitNodeEntry *entry = pb_lxc_unfit_node_entry_new(check_op->arena);
+    auto entry = pb_lxc_unfit_node_entry_new(check_op->arena);
     entry->key = atl_arena_strdup(check_op->arena, node);
     entry->value = why;
     reply->not_allowed_nodes->entry[reply->not_allowed_nodes->n_entry++] = entry;
@@ -94,7 +94,7 @@ void compute_ct_rpc_migrate_precondition(struct atl_request *request, const Prot
         return;
     }
 
-    Atoll__Lxc__V1__UnfitNodeMap unfit = pb_lxc_unfit_node_map();
+    auto unfit = pb_lxc_unfit_node_map();
     struct check_op check_op = {.reply = pb_lxc_migrate_precondition_reply(), .arena = arena};
     check_op.storage_configs = compute_move_storage_configs(
         storages != NULL ? atl_tree_cache_plain(storages) : "", arena, &check_op.storage_count);

@@ -71,7 +71,7 @@ static char *create_secret(const char *prefix, struct atl_arena *arena)
 static void answer_open(struct atl_request *request, const char *upid, void *user)
 {
     const struct open_op *op = user;
-    Atoll__Remote__V1__TunnelReply reply = pb_remote_tunnel_reply();
+    auto reply = pb_remote_tunnel_reply();
     reply.ticket = op->tunnel->control_ticket;
     pb_remote_tunnel_reply_set_upid(&reply, upid);
     pb_remote_tunnel_reply_set_socket(
@@ -115,10 +115,10 @@ static void on_storage_checked(const struct atl_reply *reply, void *user)
 static void check_next_storage(struct open_op *op)
 {
     struct atl_bus *bus = op->create.compute->bus;
-    Atoll__Storage__V1__CheckRequest check = pb_storage_check_request();
+    auto check = pb_storage_check_request();
     op->storage = check.storage = take_name(&op->storages);
     if (op->storage == NULL) {
-        Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+        auto list = pb_storage_list_of_guest_request();
         list.vmid = op->create.vmid;
         (void)atl_bus_call(bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, NULL, on_present_volumes,
                            op);
@@ -253,7 +253,7 @@ static enum atl_code check_ticket(const struct compute_agent *compute, struct at
 {
     if (find_tunnel(compute, request, kind, in) == NULL)
         return refuse_ticket(err);
-    Atoll__Remote__V1__SocketReply reply = pb_remote_socket_reply();
+    auto reply = pb_remote_socket_reply();
     reply.socket = in->socket;
     return atl_request_reply(request, &reply.base);
 }

@@ -45,7 +45,7 @@ static enum atl_code admit_vm(struct admission *admission, struct atl_buf *out, 
     struct atl_errors *errors = atl_arena_new(admission->arena, struct atl_errors);
     struct compute_file file;
     ATL_TRY(compute_arrival_read_vm(admission->in, admission->arena, &file, err));
-    Atoll__Qemu__V1__CreateRequest create = pb_qemu_create_request();
+    auto create = pb_qemu_create_request();
     Atoll__Qemu__V1__Config *config = create.config = file.main->config;
     create.vmid = admission->vmid;
     atl_hardware_adopt(config, file.main->state->meta, admission->arena);

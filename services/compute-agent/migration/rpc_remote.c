@@ -68,7 +68,7 @@ static enum atl_code answer_check(struct compute_agent *compute, struct atl_requ
                                   const struct compute_guest_kind *kind, uint32_t vmid, bool removes,
                                   struct atl_error *err)
 {
-    Atoll__Remote__V1__Target target = pb_remote_target();
+    auto target = pb_remote_target();
     pb_remote_target_set_storage(&target, "1");
     pb_remote_target_set_bridge(&target, "1");
     pb_remote_target_set_remove(&target, removes);
@@ -220,7 +220,7 @@ static void begin_incoming(struct incoming_op *op)
         return;
     }
 
-    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    auto list = pb_storage_list_of_guest_request();
     list.vmid = op->create.vmid = op->in.vmid;
     op->create.firewall = op->in.firewall;
     (void)atl_bus_call(op->create.compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, NULL,
@@ -298,7 +298,7 @@ static void answer_state(struct compute_agent *compute, const struct compute_gue
         return;
     }
 
-    Atoll__Remote__V1__StateReply reply = pb_remote_state_reply();
+    auto reply = pb_remote_state_reply();
     if (info.state == ATL_TASK_STOPPED) {
         reply.exitstatus = info.exit;
         pb_remote_state_reply_set_complete(&reply, compute_task_succeeded(&info) ||

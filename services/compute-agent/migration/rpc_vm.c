@@ -72,7 +72,7 @@ static Atoll__Qemu__V1__Move *build_move(const struct compute_vm_module *qemu,
                                          const Atoll__Qemu__V1__MigrateRequest *in, struct atl_arena *arena)
 {
     const struct atl_file *datacenter = atl_tree_cache_get(qemu->compute->tree_cache, "datacenter.cfg");
-    Atoll__Qemu__V1__Move *move = pb_qemu_move_new(arena);
+    auto move = pb_qemu_move_new(arena);
     move->peer = in->target;
     move->has_online = in->has_online;
     move->online = in->online;
@@ -153,7 +153,7 @@ static char **to_strings(const char **items, struct atl_arena *arena, size_t *re
 static void add_disk(Atoll__Qemu__V1__MigratePreconditionReply *reply,
                      const struct compute_move_volume *volume, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__LocalDisk *disk = pb_qemu_local_disk_new(arena);
+    auto disk = pb_qemu_local_disk_new(arena);
     disk->volid = atl_arena_strdup(arena, volume->volid);
     disk->has_size = volume->declared_size > 0;
     disk->size = volume->declared_size;
@@ -219,7 +219,7 @@ static void add_node(struct check_op *check_op, const char *node)
         return;
     }
 
-    Atoll__Qemu__V1__UnfitNodeEntry *entry = pb_qemu_unfit_node_entry_new(check_op->arena);
+    auto entry = pb_qemu_unfit_node_entry_new(check_op->arena);
     entry->key = atl_arena_strdup(check_op->arena, node);
     entry->value = pb_qemu_unfit_node_new(check_op->arena);
     entry->value->unavailable_storages =
@@ -361,7 +361,7 @@ static void answer_precondition(const struct precondition_op *op)
     struct compute_vm_module *qemu = op->qemu;
     struct atl_request *request = op->request;
     const Atoll__Qemu__V1__MigratePreconditionRequest *in = op->in;
-    Atoll__Qemu__V1__MigratePreconditionReply reply = pb_qemu_migrate_precondition_reply();
+    auto reply = pb_qemu_migrate_precondition_reply();
     struct atl_error error = {0};
     if (fill_precondition(op, &reply, atl_request_arena(request), &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
@@ -421,7 +421,7 @@ static void begin_precondition(struct atl_request *request, const ProtobufCMessa
             compute_file_snapshot_of(&file, volumes[i].volid) == NULL)
             continue;
         const struct chain_probe probe = {.op = op, .next = op->probes, .volid = volumes[i].volid};
-        Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+        auto path = pb_storage_path_request();
         pb_storage_path_request_set_volid(&path, probe.volid);
         op->probes = atl_arena_copy(arena, &probe, sizeof probe);
         op->waiting++;
@@ -492,7 +492,7 @@ static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_r
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct compute_vm_receive *receive = atl_new0(struct compute_vm_receive);
-    Atoll__Qemu__V1__Move move = pb_qemu_move();
+    auto move = pb_qemu_move();
     char address[64];
     enum atl_code code = own_address(qemu, in->network, address, err);
     if (code == ATL_OK) {
@@ -522,8 +522,8 @@ static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_r
 static void handle_listening(struct compute_vm_module *qemu, struct atl_request *request,
                              const Atoll__Qemu__V1__ListeningRequest *in)
 {
-    Atoll__Qemu__V1__ListeningReply done = pb_qemu_listening_reply();
-    Atoll__Qemu__V1__ReceiveReply reply = pb_qemu_receive_reply();
+    auto done = pb_qemu_listening_reply();
+    auto reply = pb_qemu_receive_reply();
     struct atl_request *waiting = in->offer != NULL ? remove_waiter(qemu, in->upid) : NULL;
     reply.upid = in->upid;
     reply.offer = in->offer;

@@ -29,7 +29,7 @@ static const atl_ns poll_period = 200 * ATL_MS;
 static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
                                   struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     if (!compute_ct_move_is_volume(move))
         return ATL_OK;
@@ -65,7 +65,7 @@ static enum atl_code survey_storage(struct compute_ct_move_op *move_op, const ch
                                     struct compute_ct_move_storage *ret, struct atl_error *err)
 {
     struct atl_arena *arena = &move_op->worker->arena;
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     const ProtobufCMessage *output = NULL;
     request.storage = atl_arena_strdup(arena, storage);
     pb_storage_check_request_set_content(&request, "rootdir");
@@ -118,7 +118,7 @@ static enum atl_code survey_target(struct compute_ct_move_op *move_op, struct co
                                    struct atl_error *err)
 {
     struct atl_arena *arena = &move_op->worker->arena;
-    Atoll__Lxc__V1__SurveyRequest request = pb_lxc_survey_request();
+    auto request = pb_lxc_survey_request();
     const ProtobufCMessage *output = NULL;
     const char **bridges = compute_ct_move_bridges(&move_op->worker->doc);
     size_t count = 0;
@@ -190,7 +190,7 @@ static void check_snapshots(struct compute_ct_move_op *move_op, const struct com
 static enum atl_code choose_size(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
                                  struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     if (!move->as_image)
         return ATL_OK;
@@ -301,7 +301,7 @@ static enum atl_code transfer_guest(struct compute_ct_move_op *move_op, struct a
 
 static enum atl_code request_start(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
-    Atoll__Lxc__V1__WakeRequest request = pb_lxc_wake_request();
+    auto request = pb_lxc_wake_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = move_op->worker->vmid;
     return compute_ct_move_call_target(move_op, &atl_rpc_lxc_v1_Moving_Wake, &request.base, true, &output,
@@ -310,7 +310,7 @@ static enum atl_code request_start(struct compute_ct_move_op *move_op, struct at
 
 static bool poll_target_running(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
-    Atoll__Lxc__V1__LookRequest request = pb_lxc_look_request();
+    auto request = pb_lxc_look_request();
     const ProtobufCMessage *output = NULL;
     request.vmid = move_op->worker->vmid;
     if (compute_ct_move_call_target(move_op, &atl_rpc_lxc_v1_Moving_Look, &request.base, true, &output,
@@ -357,7 +357,7 @@ static void free_source_volumes(struct compute_ct_move_op *move_op)
 {
     struct compute_ct_task *worker = move_op->worker;
     for (size_t i = 0; i < move_op->count; i++) {
-        Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+        auto request = pb_storage_free_request();
         const ProtobufCMessage *output = NULL;
         struct atl_error error = {0};
         if (!move_op->moves[i].copy)
@@ -383,7 +383,7 @@ static void release_shared_volumes(struct compute_ct_move_op *move_op)
     struct compute_ct_task *worker = move_op->worker;
     for (const struct compute_ct_move *move = move_op->moves; move < move_op->moves + move_op->count;
          move++) {
-        Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+        auto request = pb_storage_path_request();
         const ProtobufCMessage *output = NULL;
         struct atl_error error = {0};
         if (!move->shared || !compute_ct_volume_owned(move->volid, worker->vmid))

@@ -71,7 +71,7 @@ static enum atl_code describe_volume(struct source *source, size_t index, struct
 {
     struct compute_guest_task *task = source->task;
     const struct compute_remote_volume *volume = &source->guest.volumes[index];
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_path_request_set_volid(&request, volume->volid);
     ATL_TRY(atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, task->arena,
@@ -243,7 +243,7 @@ static enum atl_code send_volume(struct source *source, size_t index, struct atl
     ATL_TRY(wait_for_target(source, index, &offer, err));
     (void)atl_copy(offer.address, sizeof offer.address, atl_peer_address(source->peer));
 
-    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    auto request = pb_storage_send_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_send_request_set_volid(&request, source->guest.volumes[index].volid);
     pb_storage_send_request_set_bwlimit_kib_s(&request, source->spec->limit_kib_s);
@@ -313,7 +313,7 @@ static enum atl_code move_guest(struct source *source, bool start, struct atl_er
 static void add_rename(struct compute_move_source *move, const char *from, const char *to)
 {
     struct atl_arena *arena = &move->worker.arena;
-    Atoll__Qemu__V1__Rename *rename = pb_qemu_rename_new(arena);
+    auto rename = pb_qemu_rename_new(arena);
     pb_qemu_rename_copy_from(rename, arena, from);
     pb_qemu_rename_copy_to(rename, arena, to);
     move->renames[move->rename_count++] = rename;

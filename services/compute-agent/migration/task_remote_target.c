@@ -9,7 +9,7 @@ static enum atl_code receive_volume(struct compute_guest_task *task, struct comp
                                     struct atl_error *err)
 {
     const Atoll__Remote__V1__Volume *volume = incoming->volume[index];
-    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    auto request = pb_storage_receive_request();
     const ProtobufCMessage *output = NULL;
     request.storage = volume->storage;
     request.vmid = task->vmid;

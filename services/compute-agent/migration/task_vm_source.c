@@ -177,7 +177,7 @@ static enum atl_code open_link(struct compute_move_source *source, struct atl_er
 static enum atl_code connect_target(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    Atoll__Qemu__V1__ReceiveRequest request = pb_qemu_receive_request();
+    auto request = pb_qemu_receive_request();
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
     request.vmid = worker->spec->vmid;
@@ -209,7 +209,7 @@ static void add_storage(struct compute_move_source *source, Atoll__Qemu__V1__Ask
             strcmp(ask->storage[i]->content, content) == 0)
             return;
 
-    Atoll__Qemu__V1__AskStorage *storage = pb_qemu_ask_storage_new(arena);
+    auto storage = pb_qemu_ask_storage_new(arena);
     storage->storage = atl_arena_strdup(arena, volume->to_storage);
     storage->content = atl_arena_strdup(arena, content);
     ask->storage[ask->n_storage++] = storage;
@@ -276,8 +276,8 @@ static enum atl_code check_encryption(struct compute_move_source *source, struct
 static enum atl_code check_target(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
-    Atoll__Qemu__V1__Ask ask = pb_qemu_ask();
+    auto message = pb_qemu_migration_message();
+    auto ask = pb_qemu_ask();
     const Atoll__Qemu__V1__MigrationMessage *answer = NULL;
     const char **bridges = compute_move_bridges(worker->file.main->config, &worker->arena);
     message.ask = &ask;
@@ -350,7 +350,7 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
                                                 const struct compute_move_volume *volume)
 {
     struct atl_arena *arena = &source->worker.arena;
-    Atoll__Qemu__V1__Moving *planned = pb_qemu_moving_new(arena);
+    auto planned = pb_qemu_moving_new(arena);
     planned->name = atl_arena_strdup(arena, volume->name);
     planned->volid = atl_arena_strdup(arena, volume->volid);
     planned->storage = atl_arena_strdup(arena, volume->to_storage);
@@ -372,7 +372,7 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
 static enum atl_code send_streams(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    auto message = pb_qemu_migration_message();
     Atoll__Qemu__V1__Prepare *offer = message.prepare = pb_qemu_prepare_new(&worker->arena);
     const Atoll__Qemu__V1__MigrationMessage *ready = NULL;
     const struct compute_move_volume *volumes = source->input.volumes;
@@ -427,8 +427,8 @@ static const char *describe_move(const struct compute_move_volume *volume)
 static enum atl_code prepare_target(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
-    Atoll__Qemu__V1__Prepare *prepare = pb_qemu_prepare_new(&worker->arena);
+    auto message = pb_qemu_migration_message();
+    auto prepare = pb_qemu_prepare_new(&worker->arena);
     ATL_FREE_AT_EXIT char *xml = NULL;
     ATL_TRY(compute_move_hooks.prepare_move(source, err));
     ATL_TRY(send_streams(source, err));
@@ -476,7 +476,7 @@ static void report_resume_error(struct compute_move_source *source,
 
 enum atl_code compute_move_source_hand_over(struct compute_move_source *source, struct atl_error *err)
 {
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    auto message = pb_qemu_migration_message();
     const Atoll__Qemu__V1__MigrationMessage *answer = NULL;
     pb_qemu_migration_message_set_epoch(&message, source->worker.guest.file.revision.epoch);
     pb_qemu_migration_message_set_number(&message, source->worker.guest.file.revision.number);
@@ -678,7 +678,7 @@ static const struct {
  */
 static void report_failure(struct compute_move_source *source, const struct atl_error *cause)
 {
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    auto message = pb_qemu_migration_message();
     if (source->link.stream == NULL || cause == NULL)
         return;
     pb_qemu_migration_message_copy_error(&message, &source->worker.arena, cause->text);

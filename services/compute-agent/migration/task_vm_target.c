@@ -62,7 +62,7 @@ static void target_done(struct target *target)
 static enum atl_code report_listening(struct target *target, const struct atl_stream_offer *offer,
                                       struct atl_error *err)
 {
-    Atoll__Qemu__V1__ListeningRequest request = pb_qemu_listening_request();
+    auto request = pb_qemu_listening_request();
     const ProtobufCMessage *output = NULL;
     request.upid = atl_arena_strdup(&target->worker.arena, atl_task_upid(target->worker.task));
     request.offer = atl_stream_offer_pack(offer, &target->worker.arena);
@@ -116,7 +116,7 @@ static enum atl_code accept_source(struct target *target, struct atl_error *err)
 static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__AskStorage *ask,
                                   Atoll__Qemu__V1__HostStorage **ret_info, struct atl_error *err)
 {
-    Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+    auto request = pb_storage_check_request();
     const ProtobufCMessage *output = NULL;
     request.storage = ask->storage;
     request.content = ask->content;
@@ -124,7 +124,7 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
                           &target->worker.arena, &output, err));
 
     const Atoll__Storage__V1__CheckReply *reply = (const Atoll__Storage__V1__CheckReply *)output;
-    Atoll__Qemu__V1__HostStorage *info = pb_qemu_host_storage_new(&target->worker.arena);
+    auto info = pb_qemu_host_storage_new(&target->worker.arena);
     info->storage = ask->storage;
     info->content = ask->content;
     info->usable = reply->exists && reply->enabled && reply->on_node && reply->active && reply->takes_content;
@@ -186,8 +186,8 @@ static void offer_processor(struct compute_vm_task *worker, const Atoll__Qemu__V
 
 static enum atl_code handle_ask(struct target *target, const Atoll__Qemu__V1__Ask *ask, struct atl_error *err)
 {
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
-    Atoll__Qemu__V1__HostInfo info = pb_qemu_host_info();
+    auto message = pb_qemu_migration_message();
+    auto info = pb_qemu_host_info();
     message.facts = &info;
     ATL_TRY(fill_info(target, ask, &info, err));
     offer_processor(&target->worker, ask->cpu, &info);
@@ -200,10 +200,10 @@ static enum atl_code handle_offer(struct target *target, const Atoll__Qemu__V1__
                                   struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    auto message = pb_qemu_migration_message();
     target->streamed = atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moved *, offer->n_moving + 1);
     for (size_t i = 0; i < offer->n_moving; i++) {
-        Atoll__Qemu__V1__Moved *moved = pb_qemu_moved_new(&worker->arena);
+        auto moved = pb_qemu_moved_new(&worker->arena);
         moved->name = offer->moving[i]->name;
         ATL_TRY(compute_move_receive_volume(worker, offer->moving[i], moved, &target->jobs, err));
         target->streamed[target->streamed_count++] = moved;
@@ -235,7 +235,7 @@ static enum atl_code create_volume(struct target *target, const Atoll__Qemu__V1_
                                    struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
-    Atoll__Qemu__V1__Moved *moved = pb_qemu_moved_new(&worker->arena);
+    auto moved = pb_qemu_moved_new(&worker->arena);
     moved->name = planned->name;
     if (planned->generation != NULL)
         moved->volid = planned->volid; /* the replica */
@@ -474,7 +474,7 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
                                     struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    auto message = pb_qemu_migration_message();
     target->prepare = prepare;
     target->jobs.count = 0; /* the streams have arrived */
     target->moved = atl_arena_array(&worker->arena, Atoll__Qemu__V1__Moved *, prepare->n_moving + 1);
@@ -576,7 +576,7 @@ static enum atl_code replace_reservation(struct target *target, struct atl_error
 
 static void send_result(struct target *target, enum compute_move_step step, const char *error)
 {
-    Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
+    auto message = pb_qemu_migration_message();
     struct atl_error failure = {0};
     message.error = atl_arena_copy_text(&target->worker.arena, error);
     pb_qemu_migration_message_set_resume_ms(&message, target->resume_ms);

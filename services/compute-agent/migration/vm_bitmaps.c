@@ -81,7 +81,7 @@ static void offer_disk(struct compute_vm_task *worker, const struct compute_move
                          volume->name);
             continue;
         }
-        Atoll__Qemu__V1__MovingBitmap *moving = pb_qemu_moving_bitmap_new(&worker->arena);
+        auto moving = pb_qemu_moving_bitmap_new(&worker->arena);
         moving->drive = atl_arena_strdup(&worker->arena, volume->name);
         moving->name = atl_arena_strdup(&worker->arena, name);
         moving->persistent = persistent;

@@ -9,7 +9,7 @@ static Atoll__Network__V1__Connections *call_tracking(struct compute_vm_task *wo
                                                       const struct atl_rpc *rpc,
                                                       Atoll__Network__V1__Connections *given)
 {
-    Atoll__Network__V1__ConnectionsRequest request = pb_network_connections_request();
+    auto request = pb_network_connections_request();
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
     request.vmid = worker->spec->vmid;

@@ -29,7 +29,7 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
                                         const Atoll__Qemu__V1__Moving *planned, bool cloudinit,
                                         Atoll__Qemu__V1__Moved *ret_moved, struct atl_error *err)
 {
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
     request.storage = planned->storage;
     request.vmid = worker->spec->vmid;
@@ -77,7 +77,7 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
                                           Atoll__Qemu__V1__Moved *ret_moved, struct compute_move_jobs *jobs,
                                           struct atl_error *err)
 {
-    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    auto request = pb_storage_receive_request();
     const ProtobufCMessage *output = NULL;
     request.storage = planned->storage;
     request.vmid = worker->spec->vmid;
@@ -109,7 +109,7 @@ enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
                                        const Atoll__Bus__V1__StreamOffer *offer, uint64_t limit_kib_s,
                                        struct compute_move_jobs *jobs, struct atl_error *err)
 {
-    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    auto request = pb_storage_send_request();
     Atoll__Bus__V1__StreamOffer to = *offer;
     const ProtobufCMessage *output = NULL;
     request.volid = atl_arena_strdup(&worker->arena, volume->volid);
@@ -129,7 +129,7 @@ static enum atl_code receive_snapshot(struct compute_vm_task *worker,
                                       struct atl_error *err)
 {
     struct atl_arena *arena = &worker->arena;
-    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    auto request = pb_storage_receive_request();
     const ProtobufCMessage *output = NULL;
     request.storage = atl_arena_strdup(arena, volume->to_storage);
     request.vmid = worker->spec->vmid;
@@ -164,7 +164,7 @@ static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct 
         return atl_fail(err, ATL_E_STATE, volume->name,
                         "the target cannot receive snapshots; upgrade it first");
 
-    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    auto request = pb_storage_send_request();
     request.volid = atl_arena_strdup(&worker->arena, volume->volid);
     request.offer = receiver->offer;
     request.target_storage = atl_arena_strdup(&worker->arena, volume->to_storage);

@@ -53,7 +53,7 @@ void compute_after_barrier(struct compute_agent *compute, struct atl_request *re
 {
     struct barrier *barrier = atl_arena_new(atl_request_arena(request), struct barrier);
     *barrier = (struct barrier){compute, request, input, answer, user, .began = atl_clock_monotonic()};
-    Atoll__Store__V1__GetRequest get = pb_store_get_request();
+    auto get = pb_store_get_request();
     pb_store_get_request_set_path(&get, "datacenter.cfg");
     barrier->call =
         atl_bus_call(compute->bus, &atl_rpc_store_v1_Store_Get, &get.base, NULL, on_barrier_reply, barrier);

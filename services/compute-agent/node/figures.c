@@ -20,7 +20,7 @@ Atoll__Store__V1__Stalls *compute_stalls_to_message(const struct compute_stalls 
 {
     if (!stalls->known)
         return NULL;
-    Atoll__Store__V1__Stalls *message = pb_store_stalls_new(arena);
+    auto message = pb_store_stalls_new(arena);
     pb_store_stalls_set_cpu_some(message, stalls->cpu_some);
     pb_store_stalls_set_cpu_full(message, stalls->cpu_full);
     pb_store_stalls_set_io_some(message, stalls->io_some);
@@ -88,7 +88,7 @@ static enum atl_code get_netstat(struct compute_agent *, struct atl_request *req
     struct atl_arena *arena = atl_request_arena(request);
     ATL_BUF_AT_EXIT struct atl_buf file = {0};
     ATL_TRY(atl_fs_read("/proc/net/dev", INTERFACES_MAX_BYTES, NULL, &file, err));
-    Atoll__Metrics__V1__GetNetstatReply reply = pb_metrics_get_netstat_reply();
+    auto reply = pb_metrics_get_netstat_reply();
     const char *text = file.data;
     struct compute_traffic traffic;
     size_t capacity = 0;
@@ -97,7 +97,7 @@ static enum atl_code get_netstat(struct compute_agent *, struct atl_request *req
         uint32_t index = 0;
         if (!compute_node_parse_guest_interface(traffic.name, &vmid, &index))
             continue;
-        Atoll__Metrics__V1__NetstatRow *row = pb_metrics_netstat_row_new(arena);
+        auto row = pb_metrics_netstat_row_new(arena);
         pb_metrics_netstat_row_set_vmid(row, vmid);
         pb_metrics_netstat_row_set_dev(row, atl_arena_format(arena, "net%" PRIu32, index));
         pb_metrics_netstat_row_set_in(row, traffic.sent_bytes); /* the guest receives what the host sends */

@@ -92,7 +92,7 @@ static const struct sent_task *find_task(const struct sent_task *tasks, size_t c
 static void add_task(Atoll__Store__V1__PushRequest *request, const struct atl_task_info *info,
                      struct atl_arena *arena)
 {
-    Atoll__Store__V1__TaskStatus *task = pb_store_task_status_new(arena);
+    auto task = pb_store_task_status_new(arena);
     task->upid = atl_arena_strdup(arena, info->upid);
     if (info->state == ATL_TASK_STOPPED) {
         pb_store_task_status_set_endtime(task, info->ended > 0 ? info->ended : atl_clock_wall_seconds());
@@ -261,7 +261,7 @@ static void push_now(void *user)
     if (push->missed)
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Store__V1__PushRequest request = pb_store_push_request();
+    auto request = pb_store_push_request();
     request.has_full = push->want_full;
     request.full = push->want_full;
     const atl_ns began = atl_clock_monotonic();
@@ -290,7 +290,7 @@ static void on_period(void *user)
     if (push->call != NULL)
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Store__V1__PushRequest request = pb_store_push_request();
+    auto request = pb_store_push_request();
     send_push(push, &request, &arena);
 }
 

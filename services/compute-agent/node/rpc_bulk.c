@@ -144,7 +144,7 @@ static bool is_set(const struct selection *selection, const struct selected_gues
 static Atoll__Node__V1__AllItem *add_item(struct selection *selection, const struct selected_guest *guest,
                                           uint32_t group)
 {
-    Atoll__Node__V1__AllItem *item = pb_node_all_item_new(selection->arena);
+    auto item = pb_node_all_item_new(selection->arena);
     item->vmid = guest->row->vmid;
     item->type = guest->row->type;
     item->group = group;
@@ -447,7 +447,7 @@ void compute_node_drain(struct compute_agent *compute, struct atl_request *reque
         fail_request(selection, &error);
         return;
     }
-    Atoll__Cluster__V1__ListNodesRequest list = pb_cluster_list_nodes_request();
+    auto list = pb_cluster_list_nodes_request();
     const struct atl_call_options options = {.parent = request};
     (void)atl_bus_call(selection->compute->bus, &atl_rpc_cluster_v1_Cluster_ListNodes, &list.base, &options,
                        on_node_list, drain_op);

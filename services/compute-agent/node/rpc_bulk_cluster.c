@@ -87,7 +87,7 @@ static void on_resources(const struct atl_reply *reply, void *user)
         if (!row->has_vmid || row->node == NULL || (op->vm_count > 0 && !is_named(op, row->vmid)) ||
             !needs_action(op, row) || check_guest_permission(op, row->vmid, NULL) != ATL_OK)
             continue;
-        Atoll__Node__V1__AllItem *item = pb_node_all_item_new(op->arena);
+        auto item = pb_node_all_item_new(op->arena);
         item->vmid = row->vmid;
         item->type = row->type;
         item->node = row->node;
@@ -134,7 +134,7 @@ static void select_guests(struct bulk_op *op, const uint32_t *vms, size_t count)
         atl_request_fail(op->request, &error, NULL);
         return;
     }
-    Atoll__Cluster__V1__ListResourcesRequest list = pb_cluster_list_resources_request();
+    auto list = pb_cluster_list_resources_request();
     const struct atl_call_options options = {.deadline = atl_request_remaining(op->request)};
     pb_cluster_list_resources_request_set_type(&list, "vm");
     (void)atl_bus_call(op->compute->bus, &atl_rpc_cluster_v1_Cluster_ListResources, &list.base, &options,

@@ -91,7 +91,7 @@ static void fill_cpu(Atoll__Node__V1__GetStatusReply *reply, const struct node_m
 {
     struct compute_node_cpu cpu;
     compute_node_parse_cpuinfo(compute_read_optional_file("/proc/cpuinfo", arena), arena, &cpu);
-    Atoll__Node__V1__GetStatusReplyCpuinfo *info = pb_node_get_status_reply_cpuinfo_new(arena);
+    auto info = pb_node_get_status_reply_cpuinfo_new(arena);
     pb_node_get_status_reply_cpuinfo_set_cpus(info, cpu.cpus);
     pb_node_get_status_reply_cpuinfo_set_cores(info, cpu.cores);
     pb_node_get_status_reply_cpuinfo_set_sockets(info, cpu.sockets);
@@ -114,7 +114,7 @@ static void fill_kernel(Atoll__Node__V1__GetStatusReply *reply, struct atl_arena
     struct utsname name;
     if (uname(&name) != 0)
         return;
-    Atoll__Node__V1__GetStatusReplyCurrentKernel *kernel = pb_node_get_status_reply_current_kernel_new(arena);
+    auto kernel = pb_node_get_status_reply_current_kernel_new(arena);
     kernel->sysname = atl_arena_strdup(arena, name.sysname);
     kernel->release = atl_arena_strdup(arena, name.release);
     kernel->version = atl_arena_strdup(arena, name.version);
@@ -128,7 +128,7 @@ static void fill_disk(Atoll__Node__V1__GetStatusReply *reply, struct atl_arena *
     struct statvfs disk;
     if (statvfs("/", &disk) != 0)
         return;
-    Atoll__Node__V1__GetStatusReplyRootfs *root = pb_node_get_status_reply_rootfs_new(arena);
+    auto root = pb_node_get_status_reply_rootfs_new(arena);
     pb_node_get_status_reply_rootfs_set_total(root, (int64_t)(disk.f_blocks * disk.f_frsize));
     pb_node_get_status_reply_rootfs_set_free(root, (int64_t)(disk.f_bfree * disk.f_frsize));
     pb_node_get_status_reply_rootfs_set_avail(root, (int64_t)(disk.f_bavail * disk.f_frsize));
@@ -149,7 +149,7 @@ static void get_status(struct node_module *module, struct atl_request *request,
                        const Atoll__Node__V1__GetStatusRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Node__V1__GetStatusReply reply = pb_node_get_status_reply();
+    auto reply = pb_node_get_status_reply();
     fill_cpu(&reply, module, arena);
     fill_memory(&reply, arena);
     fill_kernel(&reply, arena);
@@ -172,7 +172,7 @@ static void get_version(struct node_module *, struct atl_request *request,
                         const Atoll__Node__V1__GetVersionRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Node__V1__GetVersionReply reply = pb_node_get_version_reply();
+    auto reply = pb_node_get_version_reply();
     reply.release = atl_arena_strdup(arena, API_RELEASE);
     reply.version = atl_arena_strdup(arena, API_VERSION);
     reply.repoid = atl_arena_format(arena, "atoll-%s", atl_version());
@@ -183,7 +183,7 @@ static void get_time(struct node_module *, struct atl_request *request,
                      const Atoll__Node__V1__GetTimeRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Node__V1__GetTimeReply reply = pb_node_get_time_reply();
+    auto reply = pb_node_get_time_reply();
     char link[256] = "";
     ssize_t length = readlink("/etc/localtime", link, sizeof link - 1);
     link[length > 0 ? length : 0] = '\0';
@@ -204,7 +204,7 @@ static void get_time(struct node_module *, struct atl_request *request,
 static void get_dns(struct node_module *, struct atl_request *request, const Atoll__Node__V1__GetDnsRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Node__V1__GetDnsReply reply = pb_node_get_dns_reply();
+    auto reply = pb_node_get_dns_reply();
     struct atl_resolver resolver;
     const char *text = compute_read_optional_file("/etc/resolv.conf", arena);
     if (strstr(text, "nameserver 127.0.0.53") != NULL) /* the stub of systemd-resolved */
@@ -223,7 +223,7 @@ static void get_subscription(struct node_module *module, struct atl_request *req
                              const Atoll__Node__V1__GetSubscriptionRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Node__V1__GetSubscriptionReply reply = pb_node_get_subscription_reply();
+    auto reply = pb_node_get_subscription_reply();
     struct compute_node_cpu cpu;
     char digest[ATL_DIGEST_SIZE]; /* the machine id itself must not be published */
     const char *seed = atl_arena_format(arena, "atoll %s %s", module->compute->options.node,
@@ -265,7 +265,7 @@ static void module_status(void *self, struct compute_status *status)
 {
     const struct node_module *module = self;
     struct atl_arena *arena = status->arena;
-    Atoll__Store__V1__NodeStatus *node = pb_store_node_status_new(arena);
+    auto node = pb_store_node_status_new(arena);
     const char *memory = compute_read_optional_file("/proc/meminfo", arena);
     struct compute_ct_host host;
     struct statvfs disk = {0};

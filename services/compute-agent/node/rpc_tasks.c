@@ -70,7 +70,7 @@ static char *split_token(char *owner)
 
 static Atoll__Task__V1__Summary *build_summary(const struct atl_task_info *info, struct atl_arena *arena)
 {
-    Atoll__Task__V1__Summary *row = pb_task_summary_new(arena);
+    auto row = pb_task_summary_new(arena);
     row->upid = atl_arena_strdup(arena, info->upid);
     row->node = atl_arena_strdup(arena, info->parts.node);
     row->type = atl_arena_strdup(arena, info->parts.type);
@@ -119,7 +119,7 @@ static void handle_list(struct compute_agent *compute, struct atl_request *reque
     atl_task_list(compute->reader, &filter, arena, &infos, &count, &total);
     if (capped && filter.start + count < total)
         atl_request_warn(request, "the list is limited to %d tasks; use 'start' to get the rest", ROWS_MAX);
-    Atoll__Task__V1__ListReply reply = pb_task_list_reply();
+    auto reply = pb_task_list_reply();
     reply.entry = atl_arena_array(arena, Atoll__Task__V1__Summary *, count + 1);
     for (size_t i = 0; i < count; i++) {
         reply.entry[reply.n_entry++] = build_summary(&infos[i], arena);
@@ -131,7 +131,7 @@ static void handle_list(struct compute_agent *compute, struct atl_request *reque
 
 static void reply_status(struct atl_request *request, struct atl_task_info *info)
 {
-    Atoll__Task__V1__GetStatusReply reply = pb_task_get_status_reply();
+    auto reply = pb_task_get_status_reply();
     reply.upid = info->upid;
     reply.node = info->parts.node;
     reply.type = info->parts.type;
@@ -227,10 +227,10 @@ static enum atl_code handle_log(struct compute_agent *compute, struct atl_reques
         part.limit = LOG_LINES_MAX;
     ATL_TRY(check_log_permission(compute, request, in->upid, err));
     ATL_TRY(atl_task_read_log(compute->reader, in->upid, arena, &part, err));
-    Atoll__Task__V1__GetLogReply reply = pb_task_get_log_reply();
+    auto reply = pb_task_get_log_reply();
     reply.entry = atl_arena_array(arena, Atoll__Task__V1__LogRow *, part.count + 1);
     for (size_t i = 0; i < part.count; i++) {
-        Atoll__Task__V1__LogRow *row = pb_task_log_row_new(arena);
+        auto row = pb_task_log_row_new(arena);
         pb_task_log_row_set_n(row, (int64_t)(part.start + i + 1));
         row->t = atl_arena_strdup(arena, part.lines[i]);
         reply.entry[reply.n_entry++] = row;
@@ -244,7 +244,7 @@ static enum atl_code handle_stop(struct compute_agent *compute, struct atl_reque
 {
     ATL_TRY(check_task_permission(compute, request, in->upid, modify, err));
     ATL_TRY(atl_task_stop(compute->reader, in->upid, err));
-    Atoll__Task__V1__Nothing reply = pb_task_nothing();
+    auto reply = pb_task_nothing();
     return atl_request_reply(request, &reply.base);
 }
 

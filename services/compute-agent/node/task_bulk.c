@@ -70,7 +70,7 @@ static enum atl_code start_vm_task(struct bulk *bulk, const Atoll__Node__V1__All
 {
     const Atoll__Node__V1__AllSpec *spec = bulk->spec;
     if (strcmp(spec->verb, "migrate") == 0) {
-        Atoll__Qemu__V1__MigrateRequest request = pb_qemu_migrate_request();
+        auto request = pb_qemu_migrate_request();
         request.node = node_of(bulk, item);
         request.vmid = item->vmid;
         request.target = item->target;
@@ -81,7 +81,7 @@ static enum atl_code start_vm_task(struct bulk *bulk, const Atoll__Node__V1__All
         return request_task(bulk, item, &atl_rpc_qemu_v1_Qemu_Migrate, &request.base, upid, err);
     }
     if (strcmp(spec->verb, "start") == 0) {
-        Atoll__Qemu__V1__StartRequest request = pb_qemu_start_request();
+        auto request = pb_qemu_start_request();
         request.node = node_of(bulk, item);
         request.vmid = item->vmid;
         request.has_timeout = spec->has_timeout_s;
@@ -89,14 +89,14 @@ static enum atl_code start_vm_task(struct bulk *bulk, const Atoll__Node__V1__All
         return request_task(bulk, item, &atl_rpc_qemu_v1_Qemu_Start, &request.base, upid, err);
     }
     if (strcmp(spec->verb, "suspend") == 0) {
-        Atoll__Qemu__V1__SuspendRequest request = pb_qemu_suspend_request();
+        auto request = pb_qemu_suspend_request();
         request.node = node_of(bulk, item);
         request.vmid = item->vmid;
         request.has_todisk = request.todisk = spec->to_disk;
         request.statestorage = spec->state_storage;
         return request_task(bulk, item, &atl_rpc_qemu_v1_Qemu_Suspend, &request.base, upid, err);
     }
-    Atoll__Qemu__V1__ShutdownRequest request = pb_qemu_shutdown_request();
+    auto request = pb_qemu_shutdown_request();
     request.node = node_of(bulk, item);
     request.vmid = item->vmid;
     pb_qemu_shutdown_request_set_timeout(&request, item->down_s != 0 ? item->down_s : spec->timeout_s);
@@ -109,7 +109,7 @@ static enum atl_code start_ct_task(struct bulk *bulk, const Atoll__Node__V1__All
 {
     const Atoll__Node__V1__AllSpec *spec = bulk->spec;
     if (strcmp(spec->verb, "migrate") == 0) {
-        Atoll__Lxc__V1__MigrateRequest request = pb_lxc_migrate_request();
+        auto request = pb_lxc_migrate_request();
         request.node = node_of(bulk, item);
         request.vmid = item->vmid;
         request.target = item->target;
@@ -117,12 +117,12 @@ static enum atl_code start_ct_task(struct bulk *bulk, const Atoll__Node__V1__All
         return request_task(bulk, item, &atl_rpc_lxc_v1_Lxc_Migrate, &request.base, upid, err);
     }
     if (strcmp(spec->verb, "start") == 0) {
-        Atoll__Lxc__V1__StartRequest request = pb_lxc_start_request();
+        auto request = pb_lxc_start_request();
         request.node = node_of(bulk, item);
         request.vmid = item->vmid;
         return request_task(bulk, item, &atl_rpc_lxc_v1_Lxc_Start, &request.base, upid, err);
     }
-    Atoll__Lxc__V1__ShutdownRequest request = pb_lxc_shutdown_request();
+    auto request = pb_lxc_shutdown_request();
     request.node = node_of(bulk, item);
     request.vmid = item->vmid;
     pb_lxc_shutdown_request_set_timeout(&request, item->down_s != 0 ? item->down_s : spec->timeout_s);
@@ -186,7 +186,7 @@ static enum atl_code read_remote_status(struct bulk *bulk, struct child *child, 
                                         struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Task__V1__GetStatusRequest request = pb_task_get_status_request();
+    auto request = pb_task_get_status_request();
     const ProtobufCMessage *output = NULL;
     request.node = child->item->node;
     request.upid = child->upid;
@@ -212,7 +212,7 @@ static enum atl_code read_remote_status(struct bulk *bulk, struct child *child, 
 
 static enum atl_code stop_child(struct bulk *bulk, struct child *child, struct atl_error *err)
 {
-    Atoll__Task__V1__StopRequest request = pb_task_stop_request();
+    auto request = pb_task_stop_request();
     const ProtobufCMessage *output = NULL;
     if (!is_remote(bulk, child->item))
         return atl_task_stop(bulk->reader, child->upid, err);
@@ -310,7 +310,7 @@ static enum atl_code run_children(struct bulk *bulk, struct atl_error *err)
 /* Ignores errors, because most nodes have no Ceph. */
 static void warn_if_ceph_needs_node(struct bulk *bulk)
 {
-    Atoll__Ceph__V1__SafetyRequest request = pb_ceph_safety_request();
+    auto request = pb_ceph_safety_request();
     const ProtobufCMessage *output = NULL;
     request.node = request.id = atl_arena_strdup(&bulk->arena, atl_task_node(bulk->task));
     pb_ceph_safety_request_set_service(&request, "node");

@@ -45,7 +45,7 @@ static enum atl_code check_target(struct compute_clone *clone, const struct comp
 static enum atl_code add_volume(struct compute_clone *clone, const struct compute_clone_volume *volume,
                                 struct atl_error *err)
 {
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+    auto request = pb_storage_copy_volume_request();
     request.volid = volume->volid;
     request.snapshot = clone->snapname;
     request.storage = storage_of(clone, volume);

@@ -101,7 +101,7 @@ enum atl_code compute_op_run_checked(struct compute_op *op, struct atl_error *er
 Atoll__Guest__V1__Journal *compute_op_new_journal(const struct compute_guest_task *guest,
                                                   const struct compute_operation *operation)
 {
-    Atoll__Guest__V1__Journal *journal = pb_guest_journal_new(guest->arena);
+    auto journal = pb_guest_journal_new(guest->arena);
     journal->name = atl_arena_format(guest->arena, "%s-%s", guest->kind->ha_type, operation->name);
     pb_guest_journal_set_lock(journal, operation->lock);
     pb_guest_journal_set_node(journal, guest->node);

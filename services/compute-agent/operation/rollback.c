@@ -40,7 +40,7 @@ static enum atl_code copy_beside(struct compute_op *op, const char *volid, const
                                  struct atl_error *err)
 {
     struct compute_guest_task *guest = op->guest;
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+    auto request = pb_storage_copy_volume_request();
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     struct atl_error cause = {0};
     ATL_TRY(compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, err));

@@ -64,7 +64,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
 
 static enum atl_code move_volume(struct compute_op *op, struct atl_error *err)
 {
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+    auto request = pb_storage_copy_volume_request();
     const char *volid = NULL;
     request.vmid = op->guest->vmid;
     request.storage = op->storage;

@@ -94,7 +94,7 @@ static enum atl_code promote_disks(struct compute_guest_task *guest,
 static enum atl_code drop_namesakes(struct compute_guest_task *guest,
                                     const Atoll__Replication__V1__Replica *replica, struct atl_error *err)
 {
-    Atoll__Replication__V1__Replica kept = pb_replication_replica();
+    auto kept = pb_replication_replica();
     const char *const *volumes = NULL;
     ATL_TRY(list_volumes(guest, &volumes, err));
     for (size_t i = 0; i < replica->n_disk; i++) {
@@ -107,7 +107,7 @@ static enum atl_code drop_namesakes(struct compute_guest_task *guest,
     if (kept.n_disk == replica->n_disk)
         return ATL_OK;
     for (const char *const *volid = volumes; *volid != NULL; volid++) {
-        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
+        auto disk = pb_replication_replica_disk_new(guest->arena);
         pb_replication_replica_disk_copy_volid(disk, guest->arena, *volid);
         if (atl_replica_find_disk(replica, *volid) == NULL)
             pb_replication_replica_add_disk(&kept, guest->arena, NULL, disk);
@@ -244,10 +244,10 @@ static enum atl_code forget_snapshots(const struct compute_guest_task *guest,
 static Atoll__Replication__V1__Replica *describe_originals(struct compute_guest_task *guest, char *node,
                                                            const Atoll__Replication__V1__Replica *replica)
 {
-    Atoll__Replication__V1__Replica *originals = pb_replication_replica_new(guest->arena);
+    auto originals = pb_replication_replica_new(guest->arena);
     originals->node = node;
     for (size_t i = 0; i < replica->n_disk; i++) {
-        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
+        auto disk = pb_replication_replica_disk_new(guest->arena);
         disk->volid = replica->disk[i]->volid;
         pb_replication_replica_add_disk(originals, guest->arena, NULL, disk);
     }
@@ -257,7 +257,7 @@ static Atoll__Replication__V1__Replica *describe_originals(struct compute_guest_
 static Atoll__Replication__V1__Failover *describe_failover(struct compute_guest_task *guest, char *node,
                                                            const Atoll__Replication__V1__Replica *replica)
 {
-    Atoll__Replication__V1__Failover *failover = pb_replication_failover_new(guest->arena);
+    auto failover = pb_replication_failover_new(guest->arena);
     failover->node = node;
     failover->replica_time = replica->time;
     return failover;

@@ -15,7 +15,7 @@ static enum atl_code read_digests(struct compute_replica_comparison *comparison,
 {
     const struct compute_replica_sync *sync = comparison->sync;
     const size_t step = RANGE_BYTES / comparison->block_bytes;
-    Atoll__Storage__V1__ReadDigestsRequest request = pb_storage_read_digests_request();
+    auto request = pb_storage_read_digests_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_ReplicaDigests_Read, .input = &request.base, .node = sync->target};
     request.volid = comparison->disk->volid;

@@ -166,7 +166,7 @@ static enum atl_code leave_replica(struct compute_guest_task *guest, const char 
 {
     const struct compute_replica_settling how = {.role = "demote"};
     struct compute_replica_record record = {0};
-    Atoll__Replication__V1__Replica *replica = pb_replication_replica_new(guest->arena);
+    auto replica = pb_replication_replica_new(guest->arena);
     pb_replication_replica_copy_node(replica, guest->arena, guest->node);
     pb_replication_replica_set_complete(replica, true);
     pb_replication_replica_set_time(replica, moved->has_time ? moved->time : atl_clock_wall_seconds());
@@ -174,7 +174,7 @@ static enum atl_code leave_replica(struct compute_guest_task *guest, const char 
     replica->outdated = replica->has_outdated = moved->outdated;
     ATL_TRY(wait_for_adoption(guest, target, &record, err));
     for (size_t i = 0; i < moved->n_disk; i++) {
-        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(guest->arena);
+        auto disk = pb_replication_replica_disk_new(guest->arena);
         disk->volid = moved->disk[i]->volid;
         disk->generation = moved->disk[i]->generation;
         pb_replication_replica_disk_set_size_bytes(disk, moved->disk[i]->size_bytes);
@@ -198,12 +198,12 @@ void compute_replica_leave(struct compute_guest_task *guest, const char *target,
 void compute_replica_finish_move(struct compute_move_source *source)
 {
     struct compute_vm_task *worker = &source->worker;
-    Atoll__Replication__V1__Replica moved = pb_replication_replica();
+    auto moved = pb_replication_replica();
     for (size_t i = 0; i < source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->generation == NULL)
             continue;
-        Atoll__Replication__V1__ReplicaDisk *disk = pb_replication_replica_disk_new(&worker->arena);
+        auto disk = pb_replication_replica_disk_new(&worker->arena);
         pb_replication_replica_disk_copy_volid(disk, &worker->arena, volume->volid);
         pb_replication_replica_disk_copy_generation(disk, &worker->arena, volume->generation);
         pb_replication_replica_disk_set_size_bytes(disk, volume->size_bytes);

@@ -46,7 +46,7 @@ static Atoll__Replication__V1__ReplicaWork *new_spec(const struct replicas *repl
                                                      struct atl_request *request, uint32_t vmid,
                                                      bool container, struct atl_arena *arena)
 {
-    Atoll__Replication__V1__ReplicaWork *spec = pb_replication_replica_work_new(arena);
+    auto spec = pb_replication_replica_work_new(arena);
     void *module =
         compute_module_state(replicas->compute, container ? &compute_ct_module : &compute_vm_module);
     const ProtobufCMessage *work = container ? &compute_ct_task_spec_new(module, vmid, arena)->base
@@ -94,7 +94,7 @@ static bool was_removal(const char *dir, struct atl_arena *arena)
 static void reply_status(struct replicas *replicas, struct atl_request *request, const char *job)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Replication__V1__RunStatus reply = pb_replication_run_status();
+    auto reply = pb_replication_run_status();
     struct atl_task_info info;
     struct atl_error error = {0};
     char dir[PATH_MAX];
@@ -180,7 +180,7 @@ static enum atl_code handle_check(struct replicas *replicas, struct atl_request 
 {
     const uint32_t vmid = in->vmid;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Replication__V1__CheckGuestReply reply = pb_replication_check_guest_reply();
+    auto reply = pb_replication_check_guest_reply();
     struct compute_replica_disk *disks = NULL;
     size_t count = 0;
     size_t storage_count = 0;
@@ -211,7 +211,7 @@ static enum atl_code handle_check_for_user(struct replicas *replicas, struct atl
                                            const Atoll__Replication__V1__UserCheckRequest *in,
                                            struct atl_error *err)
 {
-    Atoll__Replication__V1__CheckGuestRequest query = pb_replication_check_guest_request();
+    auto query = pb_replication_check_guest_request();
     query.vmid = in->vmid;
     return handle_check(replicas, request, &query, err);
 }

@@ -186,7 +186,7 @@ enum atl_code compute_replica_check_readable(struct compute_vm_task *worker, con
 static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_sync *sync)
 {
     struct atl_arena *arena = sync->guest->arena;
-    Atoll__Replication__V1__Replica *replica = pb_replication_replica_new(arena);
+    auto replica = pb_replication_replica_new(arena);
     pb_replication_replica_copy_node(replica, arena, sync->target);
     pb_replication_replica_set_complete(replica, true);
     pb_replication_replica_set_time(replica, sync->time);
@@ -197,7 +197,7 @@ static Atoll__Replication__V1__Replica *describe_replica(struct compute_replica_
     }
     for (size_t i = 0; i < sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &sync->disks[i];
-        Atoll__Replication__V1__ReplicaDisk *entry = pb_replication_replica_disk_new(arena);
+        auto entry = pb_replication_replica_disk_new(arena);
         entry->volid = disk->volid;
         entry->generation = disk->method == COMPUTE_REPLICA_UNCHANGED
                                 ? disk->known->generation

@@ -164,7 +164,7 @@ static enum atl_code take_guest(struct compute_guest_task *guest, bool node_is_o
 {
     const struct compute_replica_settling how = {0};
     struct compute_replica_record record = {0};
-    Atoll__Cluster__V1__MoveGuestRequest request = pb_cluster_move_guest_request();
+    auto request = pb_cluster_move_guest_request();
     const ProtobufCMessage *output = NULL;
     ATL_TRY(compute_replica_read_record(guest, &record, err));
     const Atoll__Replication__V1__Replica *replica = atl_replica_find(record.data, guest->node);

@@ -26,7 +26,7 @@ static enum atl_code call_storage(struct compute_guest_task *guest, struct atl_t
 static enum atl_code wait_for_job(struct compute_guest_task *guest, const char *node, char *job,
                                   uint64_t *ret_bytes, struct atl_error *err)
 {
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+    auto request = pb_storage_import_wait_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_ImportWait, .input = &request.base, .node = node};
     request.job = job;
@@ -49,7 +49,7 @@ static enum atl_code wait_for_job(struct compute_guest_task *guest, const char *
 
 static void cancel_job(struct compute_guest_task *guest, const char *node, char *job)
 {
-    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
+    auto request = pb_storage_import_cancel_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_ImportCancel,
                                        .input = &request.base,
@@ -63,7 +63,7 @@ enum atl_code compute_replica_settle(struct compute_guest_task *guest,
                                      const Atoll__Replication__V1__ReplicaDisk *disk,
                                      const struct compute_replica_settling *how, struct atl_error *err)
 {
-    Atoll__Storage__V1__ReplicaRequest request = pb_storage_replica_request();
+    auto request = pb_storage_replica_request();
     const Atoll__Storage__V1__VolumeJob *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_SettleReplica, .input = &request.base, .node = how->node};
@@ -79,7 +79,7 @@ enum atl_code compute_replica_settle(struct compute_guest_task *guest,
 enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
                                    const Atoll__Replication__V1__Replica *kept, struct atl_error *err)
 {
-    Atoll__Storage__V1__DropReplicasRequest request = pb_storage_drop_replicas_request();
+    auto request = pb_storage_drop_replicas_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_DropReplicas, .input = &request.base, .node = node};
@@ -91,7 +91,7 @@ enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char 
 
 enum atl_code compute_replica_ping(struct compute_guest_task *guest, const char *node, struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOfGuestRequest request = pb_storage_list_of_guest_request();
+    auto request = pb_storage_list_of_guest_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_ListOfGuest, .input = &request.base, .node = node};
@@ -102,7 +102,7 @@ enum atl_code compute_replica_ping(struct compute_guest_task *guest, const char 
 enum atl_code compute_replica_check_no_clones(struct compute_guest_task *guest, const char *node,
                                               const char *volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+    auto request = pb_storage_free_request();
     const Atoll__Storage__V1__FreeReply *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Free, .input = &request.base, .node = node};
@@ -121,7 +121,7 @@ enum atl_code compute_replica_check_no_clones(struct compute_guest_task *guest, 
 
 void compute_replica_unstage(struct compute_guest_task *guest, char *volid)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_UnstageReplica, .input = &request.base, .to_the_end = true};
@@ -132,7 +132,7 @@ void compute_replica_unstage(struct compute_guest_task *guest, char *volid)
 static Atoll__Storage__V1__ReplicaRequest *describe_data(struct compute_replica_sync *sync,
                                                          const struct compute_replica_disk *disk)
 {
-    Atoll__Storage__V1__ReplicaRequest *request = pb_storage_replica_request_new(sync->guest->arena);
+    auto request = pb_storage_replica_request_new(sync->guest->arena);
     request->volid = disk->volid;
     request->generation = sync->generation;
     request->since = compute_replica_since(disk);
@@ -163,7 +163,7 @@ enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct co
 enum atl_code compute_replica_describe(struct compute_guest_task *guest, const char *volid,
                                        const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Path, .input = &request.base};
     pb_storage_path_request_set_volid(&request, volid);
     pb_storage_path_request_set_lists_snapshots(&request, true);
@@ -195,7 +195,7 @@ enum atl_code compute_replica_snapshot_disks(struct compute_replica_sync *sync, 
 static void prune_volume(struct compute_guest_task *guest, char *volid,
                          const Atoll__Replication__V1__Record *record)
 {
-    Atoll__Storage__V1__PruneGenerationsRequest request = pb_storage_prune_generations_request();
+    auto request = pb_storage_prune_generations_request();
     const ProtobufCMessage *reply = NULL;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_PruneGenerations, .input = &request.base, .to_the_end = true};
@@ -229,7 +229,7 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
                                      struct atl_error *err)
 {
     struct compute_guest_task *guest = sync->guest;
-    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    auto request = pb_storage_receive_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = sync->target};
     request.storage = atl_arena_strndup(guest->arena, disk->volid, strcspn(disk->volid, ":"));
@@ -259,7 +259,7 @@ enum atl_code compute_replica_send(struct compute_replica_sync *sync, const stru
                                    struct atl_error *err)
 {
     struct compute_guest_task *guest = sync->guest;
-    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    auto request = pb_storage_send_request();
     const Atoll__Storage__V1__ReceiveReply *receiver = NULL;
     const Atoll__Storage__V1__SendReply *sender = NULL;
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Send, .input = &request.base};

@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const uint8_t random[COMPUTE_BIN_RANDOM_BYTES];
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *text = atl_arena_strndup(&arena, (const char *)data, size);
-    Atoll__Bin__V1__Record empty = pb_bin_record();
+    auto empty = pb_bin_record();
     struct atl_list lost = {0};
     empty.vmid = 100;
     (void)compute_bin_entry_of(text, &arena);

@@ -9,7 +9,7 @@ static void use_catalog(enum compute_catalog_kind kind, const char *text, struct
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     struct compute_catalog catalog = compute_catalog_read(kind, text, arena);
-    Atoll__Qemu__V1__Cpu own = pb_qemu_cpu();
+    auto own = pb_qemu_cpu();
     const Atoll__Qemu__V1__Cpu *cpu = NULL;
     size_t count = 0;
     for (size_t i = 0; i < catalog.count; i++)

@@ -23,7 +23,7 @@ static void restore_container(const char *text, size_t choice, struct atl_arena 
                                             "rootfs: local:1\nmp0: local:1,mp=/srv\n"};
     static const uint8_t random[COMPUTE_CT_RANDOM] = {1};
     const char *given = overrides[choice % ATL_COUNT(overrides)];
-    Atoll__Lxc__V1__CreateRequest request = pb_lxc_create_request();
+    auto request = pb_lxc_create_request();
     const struct compute_ct_restore restore = {.text = text,
                                                .request = &request,
                                                .keeps_raw = (choice & 4) != 0,
@@ -49,7 +49,7 @@ static void restore_container(const char *text, size_t choice, struct atl_arena 
 static void restore_vm(const char *text, size_t choice, struct atl_arena *arena)
 {
     static const char *const devices[] = {"drive-scsi0", "drive-efidisk0", "drive-tpmstate0-backup"};
-    Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+    auto contents = pb_backup_image_contents();
     const struct compute_restore_input input = {.contents = &contents,
                                                 .vmid = VMID,
                                                 .storage = (choice & 4) != 0 ? "other" : NULL,
@@ -57,7 +57,7 @@ static void restore_vm(const char *text, size_t choice, struct atl_arena *arena)
     struct compute_restore_plan plan;
     contents.config = atl_arena_strdup(arena, text);
     for (size_t i = 0; i <= choice % ATL_COUNT(devices); i++) {
-        Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(arena);
+        auto disk = pb_backup_image_disk_new(arena);
         disk->device = atl_arena_strdup(arena, devices[i]);
         disk->size_bytes = 1 << 20;
         pb_backup_image_contents_add_disk(&contents, arena, NULL, disk);

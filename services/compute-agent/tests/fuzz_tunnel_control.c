@@ -16,8 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void read_config(char *conf, struct atl_arena *arena)
 {
-    Atoll__Remote__V1__Imported *volume = pb_remote_imported_new(arena);
-    Atoll__Remote__V1__AdmitRequest arrival = pb_remote_admit_request();
+    auto volume = pb_remote_imported_new(arena);
+    auto arrival = pb_remote_admit_request();
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct compute_file file;
     struct compute_ct_doc doc;

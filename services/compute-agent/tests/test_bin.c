@@ -31,7 +31,7 @@ static void a_volume_is_kept_only_if_that_harms_nothing(void **)
 
 static void a_deletion_waits_only_for_a_storage_that_can_return(void **)
 {
-    Atoll__Bin__V1__VolumeFacts facts = pb_bin_volume_facts();
+    auto facts = pb_bin_volume_facts();
     assert_false(atl_bin_awaits_storage(&facts));
     pb_bin_volume_facts_set_error(&facts, "it does not answer");
     assert_true(atl_bin_awaits_storage(&facts));
@@ -61,8 +61,8 @@ static void a_guest_is_kept_with_any_of_its_volumes(void **)
 static Atoll__Bin__V1__Record *add_entry(struct atl_bin *bin, uint32_t vmid, const char *pool, uint64_t bytes,
                                          struct atl_arena *arena)
 {
-    Atoll__Bin__V1__Record *record = pb_bin_record_new(arena);
-    Atoll__Bin__V1__Volume *volume = pb_bin_volume_new(arena);
+    auto record = pb_bin_record_new(arena);
+    auto volume = pb_bin_volume_new(arena);
     record->id = atl_arena_format(arena, "%" PRIu32 "-abcdef", vmid);
     record->time = record->expires = record->vmid = vmid;
     atl_bin_set_state(record, ATL_BIN_KEPT);
@@ -168,7 +168,7 @@ static void a_full_storage_takes_only_its_own_volumes(void **)
     Atoll__Bin__V1__Record *record = add_entry(&bin, 100, NULL, 30, &arena);
     assert_null(atl_bin_split(record, here, "100-123456", &arena));
 
-    Atoll__Bin__V1__Volume *other = pb_bin_volume_new(&arena);
+    auto other = pb_bin_volume_new(&arena);
     pb_bin_volume_set_volid(other, "two:vm-100-disk-0");
     pb_bin_record_add_volume(record, &arena, NULL, other);
     const Atoll__Bin__V1__Record *part = atl_bin_split(record, here, "100-123456", &arena);
@@ -219,7 +219,7 @@ static void a_rule_that_went_with_the_guest_counts_for_the_own_deletion(void **)
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct atl_bin bin = {0};
         Atoll__Bin__V1__Record *record = add_entry(&bin, 100, NULL, 1, &arena);
-        Atoll__Bin__V1__Belonging *rule = pb_bin_belonging_new(&arena);
+        auto rule = pb_bin_belonging_new(&arena);
         pb_bin_belonging_set_kind(rule, ATL_BIN_PERMISSION);
         pb_bin_belonging_set_settings(rule, cases[i].settings);
         pb_bin_record_add_belonging(record, &arena, NULL, rule);
@@ -271,7 +271,7 @@ static void a_guest_keeps_its_three_newest_states(void **)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     for (int i = 0; i < 6; i++) {
-        Atoll__Bin__V1__Record *record = pb_bin_record_new(&arena);
+        auto record = pb_bin_record_new(&arena);
         record->vmid = 100;
         record->time = i;
         pb_bin_record_set_type(record, "qemu");

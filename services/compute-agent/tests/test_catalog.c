@@ -54,7 +54,7 @@ static void the_flags_of_a_vm_override_those_of_its_model(void **)
     const struct compute_catalog models = compute_catalog_read(
         COMPUTE_CPU_MODELS, "cpu-model: fast\n\tflags +aes;+avx\n\thidden 1\n\treported-model Haswell\n",
         &arena);
-    Atoll__Qemu__V1__Cpu own = pb_qemu_cpu();
+    auto own = pb_qemu_cpu();
     const Atoll__Qemu__V1__Cpu *cpu = &own;
     pb_qemu_cpu_set_cputype(&own, "custom-fast");
     pb_qemu_cpu_set_flags(&own, "-avx");

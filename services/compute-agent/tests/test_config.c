@@ -226,7 +226,7 @@ static void only_backups_of_earlier_builds_keep_the_automatic_layout(void **)
                 {"meta: creation-qemu=7.2.22,ctime=1\npci-layout: fixed\n", true}};
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-        Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+        auto contents = pb_backup_image_contents();
         const struct compute_restore_input input = {.contents = &contents, .vmid = 100};
         struct compute_restore_plan plan;
         contents.config = atl_arena_strdup(&arena, rows[i].config);

@@ -162,7 +162,7 @@ static void only_an_unmanaged_clone_without_a_time_zone_needs_no_setup(void **)
 static void a_clone_gets_a_new_machine_id_without_a_first_boot(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Lxc__V1__Setup setup = pb_lxc_setup();
+    auto setup = pb_lxc_setup();
     pb_lxc_setup_set_is_clone(&setup, true);
     assert_string_equal(compute_ct_setup_text(&setup, "/etc/machine-id", "0123\n", &arena), "");
     assert_null(compute_ct_setup_text(&setup, "/etc/machine-id", "uninitialized\n", &arena));

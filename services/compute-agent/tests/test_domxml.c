@@ -168,7 +168,7 @@ static void only_a_new_empty_efi_disk_gets_the_type_4m(void **)
                                               {"local:0,import-from=local:100/vm-100-disk-0.raw", ""}};
     for (size_t i = 0; i < ATL_COUNT(requests); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-        Atoll__Qemu__V1__Config set = pb_qemu_config();
+        auto set = pb_qemu_config();
         struct atl_error error = {0};
         assert_atl_ok(compute_setting_set(&set, "efidisk0", requests[i][0], &arena, &error), &error);
         compute_request_normalize(&set, &arena);

@@ -47,8 +47,8 @@ static void a_used_id_has_the_text_that_clients_know(void **)
 static void only_a_tag_that_changes_needs_an_administrator(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Qemu__V1__Config before = pb_qemu_config();
-    Atoll__Qemu__V1__Config after = pb_qemu_config();
+    auto before = pb_qemu_config();
+    auto after = pb_qemu_config();
     const struct compute_difference difference = {
         .kind = &compute_vm_kind,
         .before = &before.base,

@@ -11,7 +11,7 @@
 
 static Atoll__Qemu__V1__Config *config_with(const char *net, const char *ipconfig, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__Config *config = pb_qemu_config_new(arena);
+    auto config = pb_qemu_config_new(arena);
     assert_int_equal(compute_setting_set(config, "net0", net, arena, NULL), ATL_OK);
     if (ipconfig != NULL)
         assert_int_equal(compute_setting_set(config, "ipconfig0", ipconfig, arena, NULL), ATL_OK);

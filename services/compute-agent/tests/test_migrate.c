@@ -179,7 +179,7 @@ static void plans_list_volumes_and_obstacles(void **)
 static Atoll__Qemu__V1__Processor *build_processor(const char *features, const char *vendor, uint32_t bits,
                                                    struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__Processor *processor = pb_qemu_processor_new(arena);
+    auto processor = pb_qemu_processor_new(arena);
     size_t capacity = 0;
     for (char *rest = atl_arena_strdup(arena, features); rest != NULL;)
         pb_qemu_processor_add_feature(processor, arena, &capacity, strsep(&rest, ","));

@@ -34,8 +34,8 @@ static void a_restore_passes_only_its_own_lock_and_that_of_a_move(void **)
 
 static struct compute_restore_plan plan_one_disk(struct atl_arena *arena)
 {
-    Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
-    Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(arena);
+    auto contents = pb_backup_image_contents();
+    auto disk = pb_backup_image_disk_new(arena);
     const struct compute_restore_input input = {
         .contents = &contents, .vmid = 100, .storage_map = "far:local"};
     struct compute_restore_plan plan;
@@ -97,7 +97,7 @@ static void a_restore_continues_only_with_its_backup_and_its_volumes(void **)
 static void a_half_written_disk_does_not_stay_attached(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+    auto contents = pb_backup_image_contents();
     contents.config =
         atl_arena_strdup(&arena, "scsi0: " OWN ",backup=0\nscsi1: lvm:vm-100-disk-1,backup=0\n");
     const struct compute_file file = read_vm("scsi0: " OWN "\nscsi1: lvm:vm-100-disk-1,backup=0\n", &arena);

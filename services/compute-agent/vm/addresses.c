@@ -70,7 +70,7 @@ static void on_leases(const struct atl_reply *reply, void *user)
 
 static void request_leases(struct compute_vm_addresses *self)
 {
-    Atoll__Network__V1__LeasesRequest request = pb_network_leases_request();
+    auto request = pb_network_leases_request();
     self->call = atl_bus_call(self->qemu->compute->bus, &atl_rpc_network_v1_Leases_List, &request.base,
                               &(const struct atl_call_options){.deadline = 2 * ATL_SECOND}, on_leases, self);
 }

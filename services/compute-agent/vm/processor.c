@@ -69,7 +69,7 @@ static enum atl_code build_processor(struct json_object *values, struct atl_aren
     if (features == NULL || unavailable == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "QEMU does not list the features of its processor");
 
-    Atoll__Qemu__V1__Processor *processor = pb_qemu_processor_new(arena);
+    auto processor = pb_qemu_processor_new(arena);
     size_t capacity = 0;
     store_unavailable(unavailable, processor, arena);
     json_object_object_foreach(features, name, value)

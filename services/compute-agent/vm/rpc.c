@@ -26,7 +26,7 @@ Atoll__Qemu__V1__Work *compute_vm_task_spec_new(const struct compute_vm_module *
                                                 struct atl_arena *arena)
 {
     const struct compute_options *options = &qemu->compute->options;
-    Atoll__Qemu__V1__Work *spec = pb_qemu_work_new(arena);
+    auto spec = pb_qemu_work_new(arena);
     spec->node = atl_arena_strdup(arena, options->node);
     spec->vmid = vmid;
     spec->driver = atl_arena_strdup(arena, options->driver);

@@ -60,7 +60,7 @@ static enum atl_code run_command(struct compute_query *query, struct atl_error *
 
 static void reply_result(struct atl_request *request, const struct compute_query *query)
 {
-    Atoll__Qemu__V1__AgentReply reply = pb_qemu_agent_reply();
+    auto reply = pb_qemu_agent_reply();
     pb_qemu_agent_reply_set_result(&reply,
                                    json_object_to_json_string_ext(query->result, JSON_C_TO_STRING_PLAIN));
     atl_request_reply(request, &reply.base);
@@ -126,7 +126,7 @@ static enum atl_code run_exec(struct compute_query *query, struct atl_error *err
 
 static void reply_exec(struct atl_request *request, const struct compute_query *query)
 {
-    Atoll__Qemu__V1__AgentExecReply reply = pb_qemu_agent_exec_reply();
+    auto reply = pb_qemu_agent_exec_reply();
     reply.has_pid = get_number(query->result, "pid", &reply.pid);
     atl_request_reply(request, &reply.base);
 }
@@ -164,7 +164,7 @@ static enum atl_code run_exec_status(struct compute_query *query, struct atl_err
 static void send_exec_status(struct atl_request *request, struct json_object *value)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Qemu__V1__AgentExecStatusReply reply = pb_qemu_agent_exec_status_reply();
+    auto reply = pb_qemu_agent_exec_status_reply();
     pb_qemu_agent_exec_status_reply_set_exited(&reply, get_boolean(value, "exited"));
     reply.has_exitcode = get_number(value, "exitcode", &reply.exitcode);
     reply.has_signal = get_number(value, "signal", &reply.signal);
@@ -215,7 +215,7 @@ static enum atl_code run_monitor(struct compute_query *query, struct atl_error *
 
 static void reply_monitor(struct atl_request *request, const struct compute_query *query)
 {
-    Atoll__Qemu__V1__MonitorReply reply = pb_qemu_monitor_reply();
+    auto reply = pb_qemu_monitor_reply();
     reply.value = query->data.data;
     atl_request_reply(request, &reply.base);
 }

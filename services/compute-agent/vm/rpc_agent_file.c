@@ -69,7 +69,7 @@ static enum atl_code run_read(struct compute_query *query, struct atl_error *err
 static void reply_read(struct atl_request *request, const struct compute_query *query)
 {
     const Atoll__Qemu__V1__AgentFileReadRequest *in = (const void *)query->input;
-    Atoll__Qemu__V1__AgentFileReadReply reply = pb_qemu_agent_file_read_reply();
+    auto reply = pb_qemu_agent_file_read_reply();
     reply.content = !in->has_decode || in->decode
                         ? query->data.data
                         : atl_base64_encode(query->data.data, query->data.length, atl_request_arena(request));

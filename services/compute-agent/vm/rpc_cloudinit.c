@@ -36,7 +36,7 @@ static void add_setting(Atoll__Qemu__V1__CloudinitPendingReply *reply, const cha
     static const char always_listed[] = "cicustom,cipassword,citype,ciuser,nameserver,searchdomain,sshkeys";
     if (written != NULL && atl_text_is(configured, written) && !compute_list_has(always_listed, key))
         return; /* as in Proxmox VE */
-    Atoll__Qemu__V1__CloudinitSetting *entry = pb_qemu_cloudinit_setting_new(arena);
+    auto entry = pb_qemu_cloudinit_setting_new(arena);
     bool secret = strcmp(key, "cipassword") == 0;
     pb_qemu_cloudinit_setting_set_key(entry, key);
     if (written != NULL)
@@ -65,7 +65,7 @@ static void answer_pending(struct atl_request *request, const ProtobufCMessage *
     if (compute_vm_state(qemu, vmid) != COMPUTE_STOPPED &&
         atl_fs_read(path, RECORD_MAX, NULL, &record, NULL) == ATL_OK)
         written = parse_settings(record.data ?: "", arena);
-    Atoll__Qemu__V1__CloudinitPendingReply reply = pb_qemu_cloudinit_pending_reply();
+    auto reply = pb_qemu_cloudinit_pending_reply();
     size_t count = 0;
     const struct compute_setting *settings = compute_settings(now, arena, &count);
     for (size_t i = 0; i < count; i++)
@@ -114,7 +114,7 @@ static void dump(struct compute_vm_module *qemu, struct atl_request *request,
         config->cipassword = atl_arena_strdup(arena, ATL_SECRET_MASK);
     compute_vm_read_host_dns(&info, arena);
     compute_cloudinit_build(config, &info, arena, &drive);
-    Atoll__Qemu__V1__CloudinitDumpReply reply = pb_qemu_cloudinit_dump_reply();
+    auto reply = pb_qemu_cloudinit_dump_reply();
     pb_qemu_cloudinit_dump_reply_set_value(&reply, "");
     for (size_t role = 0; role < COMPUTE_CLOUDINIT_FILES; role++)
         if (drive.parts[role] != NULL && strcmp(roles[role], in->type) == 0)

@@ -163,7 +163,7 @@ static void check_drive(struct create_op *create_op, const struct compute_drive 
 {
     struct compute_new_volume fresh = {0};
     if (compute_drive_is_new(item->drive, &fresh) && !is_storage_queried(create_op, fresh.storage)) {
-        Atoll__Storage__V1__CheckRequest request = pb_storage_check_request();
+        auto request = pb_storage_check_request();
         request.storage = fresh.storage;
         pb_storage_check_request_set_content(&request, "images");
         check_call(create_op, &atl_rpc_storage_v1_Volumes_Check, &request.base, item->name, fresh.storage,
@@ -250,7 +250,7 @@ static void check_storages(void *user)
     for (size_t i = 0; i < count; i++)
         check_drive(create_op, &drives[i]);
     if (create_op->call_count > 0) {
-        Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+        auto list = pb_storage_list_of_guest_request();
         list.vmid = create_op->in->vmid;
         check_call(create_op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, "", "", on_volume_list);
     }

@@ -39,7 +39,7 @@ static void on_checked(const struct atl_reply *reply, void *user)
         atl_request_fail(op->request, &error, NULL);
         return;
     }
-    Atoll__Qemu__V1__MigrateRequest migrate = pb_qemu_migrate_request();
+    auto migrate = pb_qemu_migrate_request();
     migrate.node = op->in->migratedfrom;
     migrate.vmid = op->in->vmid;
     pb_qemu_migrate_request_copy_target(&migrate, atl_request_arena(op->request), op->compute->options.node);
@@ -75,7 +75,7 @@ void compute_vm_pull(struct atl_request *request, const ProtobufCMessage *input,
         atl_request_fail(request, &error, NULL);
         return;
     }
-    Atoll__Qemu__V1__MigratePreconditionRequest check = pb_qemu_migrate_precondition_request();
+    auto check = pb_qemu_migrate_precondition_request();
     check.node = op->in->migratedfrom;
     check.vmid = op->in->vmid;
     pb_qemu_migrate_precondition_request_set_target(&check, op->compute->options.node);

@@ -81,7 +81,7 @@ static void fill_status_pressure(Atoll__Qemu__V1__GetStatusReply *reply, const s
 static Atoll__Qemu__V1__Summary *build_summary(const struct view *view, bool full, struct atl_arena *arena)
 {
     const struct compute_guest_info *info = view->info;
-    Atoll__Qemu__V1__Summary *row = pb_qemu_summary_new(arena);
+    auto row = pb_qemu_summary_new(arena);
     const struct compute_sample *sample = view->sample;
     pb_qemu_summary_set_vmid(row, info->vmid);
     row->name = name_of(info, arena);
@@ -141,7 +141,7 @@ static void answer_list(struct atl_request *request, const ProtobufCMessage *inp
     }
     size_t count = compute_guest_info_count(qemu->infos);
     const atl_privs audit = atl_priv_from_text("VM.Audit");
-    Atoll__Qemu__V1__ListReply reply = pb_qemu_list_reply();
+    auto reply = pb_qemu_list_reply();
     const struct atl_guest_owners owners = compute_guest_read_owners(qemu->compute, arena);
     reply.entry = atl_arena_array(arena, Atoll__Qemu__V1__Summary *, count + 1);
     for (size_t i = 0; i < count; i++) {
@@ -227,7 +227,7 @@ static void answer_get_status(struct atl_request *request, const ProtobufCMessag
     atl_assert(info != NULL); /* the file was just parsed */
     const struct view view = view_of(qemu, info);
     const Atoll__Qemu__V1__Config *config = file.main->config;
-    Atoll__Qemu__V1__GetStatusReply reply = pb_qemu_get_status_reply();
+    auto reply = pb_qemu_get_status_reply();
     pb_qemu_get_status_reply_set_vmid(&reply, in->vmid);
     reply.name = name_of(info, arena);
     reply.status = atl_arena_copy_text(arena, view.state == COMPUTE_STOPPED ? "stopped" : "running");
@@ -275,7 +275,7 @@ enum atl_code compute_vm_get_config(struct compute_vm_module *qemu, struct atl_r
             return ATL_E_ABSENT;
     }
     atl_digest(text->bytes, text->size, digest);
-    Atoll__Qemu__V1__GetConfigReply reply = pb_qemu_get_config_reply();
+    auto reply = pb_qemu_get_config_reply();
     reply.config = in->current || of_snapshot ? file.main->config : compute_config_next(&file, arena);
     if (reply.config->cipassword != NULL)
         reply.config->cipassword = atl_arena_copy_text(arena, ATL_SECRET_MASK);
@@ -297,7 +297,7 @@ enum atl_code compute_vm_get_config(struct compute_vm_module *qemu, struct atl_r
 static void pending_add(Atoll__Qemu__V1__GetPendingReply *reply, struct atl_arena *arena, const char *key,
                         const char *value, const char *pending, bool deleted)
 {
-    Atoll__Qemu__V1__PendingEntry *entry = pb_qemu_pending_entry_new(arena);
+    auto entry = pb_qemu_pending_entry_new(arena);
     bool secret = strcmp(key, "cipassword") == 0;
     if ((strcmp(key, "boot") == 0 && atl_text_is(value, "order=")) ||
         (strcmp(key, "tags") == 0 && atl_text_is(value, "")))
@@ -325,7 +325,7 @@ enum atl_code compute_vm_get_pending(struct compute_vm_module *qemu, struct atl_
     struct atl_param *state = NULL;
     size_t state_count = 0;
     atl_params_encode(&atl_msg_qemu_v1_State, &file.main->state->base, arena, &state, &state_count);
-    Atoll__Qemu__V1__GetPendingReply reply = pb_qemu_get_pending_reply();
+    auto reply = pb_qemu_get_pending_reply();
     reply.entry =
         atl_arena_array(arena, Atoll__Qemu__V1__PendingEntry *, now_count + next_count + state_count + 1);
     for (size_t i = 0; i < now_count; i++) {

@@ -273,7 +273,7 @@ static void update_end(struct update *update, const struct atl_error *error, con
     if (error != NULL && error->code != ATL_OK) {
         atl_request_fail(update->request, error, errors);
     } else {
-        Atoll__Task__V1__Nothing reply = pb_task_nothing();
+        auto reply = pb_task_nothing();
         atl_request_reply(update->request, &reply.base);
     }
 }

@@ -70,7 +70,7 @@ static enum atl_code grow_launched_disk(struct compute_vm_task *worker, struct a
         compute_drives_and_state(worker->file.main->config, &worker->arena, &count);
     for (size_t i = 0; launch != NULL && launch->drive != NULL && i < count; i++) {
         Atoll__Qemu__V1__Drive *drive = drives[i].drive;
-        Atoll__Storage__V1__ResizeRequest request = pb_storage_resize_request();
+        auto request = pb_storage_resize_request();
         const ProtobufCMessage *output = NULL;
         uint64_t size_bytes = 0;
         if (strcmp(drives[i].name, launch->drive) != 0 || !atl_size_from_text(drive->size, &size_bytes) ||

@@ -65,7 +65,7 @@ enum atl_code compute_vm_task_efi_keys(struct atl_task *task, struct atl_error *
 
     /* A device that this node lacks must not stand in the way. */
     Atoll__Qemu__V1__Config *config = worker.file.main->config;
-    Atoll__Qemu__V1__Config only = pb_qemu_config();
+    auto only = pb_qemu_config();
     only.bios = config->bios;
     only.machine = config->machine;
     only.efidisk0 = config->efidisk0;

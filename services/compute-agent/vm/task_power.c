@@ -43,7 +43,7 @@ static enum atl_code write_and_drop(struct compute_vm_task *worker, const struct
 /* Takes the disks that this node lacks out of the pending changes, and returns them. */
 static Atoll__Qemu__V1__Config hold_back_disks(struct compute_vm_task *worker)
 {
-    Atoll__Qemu__V1__Config held = pb_qemu_config();
+    auto held = pb_qemu_config();
     Atoll__Qemu__V1__Config *pending = worker->file.pending->config;
     size_t count = 0;
     const struct compute_setting *settings = compute_settings(pending, &worker->arena, &count);
@@ -257,7 +257,7 @@ static enum atl_code convert_firmware(struct compute_vm_task *worker, struct atl
 {
     Atoll__Qemu__V1__Config *config = worker->file.main->config;
     for (struct compute_disk *disk = compute_disks(config, &worker->arena); disk->name != NULL; disk++) {
-        Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+        auto request = pb_storage_copy_volume_request();
         const char *old = disk->volid;
         const char *ending = strrchr(old, '.');
         const char *volid = NULL;

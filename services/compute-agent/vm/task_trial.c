@@ -24,7 +24,7 @@ static const char *find_missing_features(struct compute_vm_task *worker, uint32_
 {
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     const struct compute_processor_domain domain = {worker->driver, worker->hypervisor, vmid, arena};
-    Atoll__Qemu__V1__Processor processor = pb_qemu_processor();
+    auto processor = pb_qemu_processor();
     const char *missing = NULL;
     if (config->cpu == NULL || !compute_processor_is_readable(worker->driver, config) ||
         (config->cpu->flags == NULL &&

@@ -133,7 +133,7 @@ static enum atl_code look_up_device(struct hot *hot, const Atoll__Qemu__V1__Conf
                                     struct atl_error *err)
 {
     struct atl_arena *arena = &hot->worker->arena;
-    Atoll__Qemu__V1__Config only = pb_qemu_config();
+    auto only = pb_qemu_config();
     const char *value = compute_setting_get(config, name, arena);
     if (value != NULL)
         ATL_TRY(compute_setting_set(&only, name, value, arena, err));

@@ -75,7 +75,7 @@ enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struc
                                      const struct compute_new_volume *new_volume,
                                      struct compute_vm_created_volumes *created, struct atl_error *err)
 {
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     char storage[101];
     (void)atl_copy(storage, sizeof storage, new_volume->storage);
     request.storage = storage;
@@ -103,7 +103,7 @@ enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struc
 
 static void cancel_import(struct compute_vm_task *worker, const char *job)
 {
-    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
+    auto request = pb_storage_import_cancel_request();
     const ProtobufCMessage *output = NULL;
     request.job = atl_arena_strdup(&worker->arena, job);
     /* Bypasses atl_task_call(), which fails in a stopped task. The storage-agent also ends unpolled jobs. */
@@ -116,7 +116,7 @@ static enum atl_code wait_import(struct compute_vm_task *worker, const char *nam
                                  uint64_t *ret_size, struct atl_error *err)
 {
     for (;;) {
-        Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+        auto request = pb_storage_import_wait_request();
         request.job = atl_arena_strdup(&worker->arena, job);
         pb_storage_import_wait_request_set_wait_ms(&request, 1000);
         const ProtobufCMessage *output = NULL;
@@ -141,7 +141,7 @@ static enum atl_code import_volume(struct compute_vm_task *worker, const struct 
                                    const struct compute_new_volume *new_volume,
                                    struct compute_vm_created_volumes *created, struct atl_error *err)
 {
-    Atoll__Storage__V1__ImportRequest request = pb_storage_import_request();
+    auto request = pb_storage_import_request();
     char storage[101];
     (void)atl_copy(storage, sizeof storage, new_volume->storage);
     request.source = item->drive->import_from;
@@ -214,7 +214,7 @@ static enum atl_code call_volume(struct compute_vm_task *worker, const struct at
 enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
                                      const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     pb_storage_path_request_set_volid(&request, volid);
     return call_volume(worker, &atl_rpc_storage_v1_Volumes_Path, &request, ret_info, err);
 }
@@ -225,7 +225,7 @@ void compute_vm_release_volumes(struct compute_vm_task *worker)
     const struct atl_call_options options = {.deadline = ATL_SECOND};
     for (const char **volid = compute_file_volumes(&worker->file, worker->spec->vmid); *volid != NULL;
          volid++) {
-        Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+        auto request = pb_storage_path_request();
         const ProtobufCMessage *output = NULL;
         struct atl_error error = {0};
         pb_storage_path_request_copy_volid(&request, &worker->arena, *volid);
@@ -385,7 +385,7 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
         ATL_TRY(compute_vm_open_folders(worker, volume->path, err));
         return file_info(item->name, volume, err);
     }
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     struct atl_error cause = {0};
     request.volid = drive->file;
     pb_storage_path_request_set_for_qemu(&request,

@@ -34,7 +34,7 @@ static void wait_free(struct compute_vm_wait *wait)
 static void delay_over(void *user)
 {
     struct compute_vm_wait *wait = user;
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    auto reply = pb_task_task_ref();
     reply.upid = wait->upid;
     wait->timer = NULL;
     atl_request_reply(wait->request, &reply.base);

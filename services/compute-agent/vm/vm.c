@@ -100,7 +100,7 @@ static void publish_state(struct compute_vm_module *qemu, uint32_t vmid, enum co
     char status[16];
     (void)snprintf(topic, sizeof topic, "guest/%" PRIu32 "/state", vmid);
     (void)atl_copy(status, sizeof status, compute_state_to_text(state));
-    Atoll__Qemu__V1__GuestEvent event = pb_qemu_guest_event();
+    auto event = pb_qemu_guest_event();
     event.vmid = vmid;
     pb_qemu_guest_event_set_type(&event, "qemu");
     event.status = status;
@@ -281,7 +281,7 @@ static void status_running(const struct compute_vm_guest *vm, struct atl_arena *
 static Atoll__Store__V1__GuestStatus *status_new(struct atl_arena *arena, uint32_t vmid,
                                                  enum compute_state state)
 {
-    Atoll__Store__V1__GuestStatus *guest = pb_store_guest_status_new(arena);
+    auto guest = pb_store_guest_status_new(arena);
     guest->vmid = vmid;
     guest->type = atl_arena_strdup(arena, "qemu");
     /* Clients of the list know "running" and "stopped" only; a paused guest runs. */

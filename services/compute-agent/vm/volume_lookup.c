@@ -120,7 +120,7 @@ static bool look_up_snippet(struct lookup *lookup)
         return false;
     char *const volids[] = {custom->user, custom->network, custom->meta, custom->vendor};
     const struct atl_call_options options = {.deadline = 2 * ATL_SECOND};
-    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    auto path = pb_storage_path_request();
     while (path.volid == NULL && lookup->snippet < ATL_COUNT(volids))
         path.volid = volids[lookup->snippet++];
     if (path.volid == NULL)
@@ -145,7 +145,7 @@ static void look_up_next(struct lookup *lookup)
     for (; lookup->at < lookup->count; lookup->at++) {
         const Atoll__Qemu__V1__Drive *drive = lookup->drives[lookup->at].drive;
         const struct atl_call_options options = {.deadline = time_for(lookup, drive)};
-        Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+        auto path = pb_storage_path_request();
         struct compute_new_volume fresh;
         char storage[101];
         path.volid = compute_drive_is_new(drive, &fresh) ? drive->import_from : drive->file;

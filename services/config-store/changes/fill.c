@@ -53,7 +53,7 @@ static void on_fetched(const struct atl_reply *reply, void *user);
 static void fetch_after(struct config_changes *changes, const char *id)
 {
     struct config_fill_round *round = changes->round;
-    Atoll__Changes__V1__FetchRequest request = pb_changes_fetch_request();
+    auto request = pb_changes_fetch_request();
     pb_changes_fetch_request_set_after(&request, id);
     request.to = round->gap->to;
     round->call = atl_bus_call(

@@ -78,7 +78,7 @@ void config_changes_save(struct config_changes *changes)
 
 static void add_record_state(const struct config_changes *changes, struct config_record_job *job)
 {
-    Atoll__Changes__V1__RecordState state = pb_changes_record_state();
+    auto state = pb_changes_record_state();
     job->mark = changes->followed;
     state.revision = atl_revision_new_message(&job->arena, job->mark.revision);
     state.time = job->mark.time;

@@ -253,7 +253,7 @@ static void on_record(const struct config_store_result *result, void *)
 static void store_record(struct config_cluster *cluster)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
-    Atoll__Store__V1__DirectoryNode record = pb_store_directory_node();
+    auto record = pb_store_directory_node();
     record.address = cluster->conf.address;
     const char *path = atl_arena_format(&arena, ATL_DIRECTORY_PREFIX "%s", cluster->node_files.node);
     const struct config_op op = config_put_message(&arena, path, &record.base);

@@ -226,7 +226,7 @@ static void ask_next_node(struct config_format *format)
         if (!now->members[format->next_node].self)
             break;
     }
-    Atoll__Cluster__V1__PrepareFormatRequest request = pb_cluster_prepare_format_request();
+    auto request = pb_cluster_prepare_format_request();
     request.format = ATL_STORED_FORMAT;
     pb_cluster_prepare_format_request_set_save(&request, format->phase == PHASE_SAVING);
     const struct atl_call_options options = {.deadline = CALL_DEADLINE,

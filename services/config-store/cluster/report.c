@@ -31,7 +31,7 @@ static void push_tasks(struct config_report *report)
     static const char source[] = "config-store";
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct config_service *config = report->config;
-    Atoll__Store__V1__PushRequest request = pb_store_push_request();
+    auto request = pb_store_push_request();
     request.node = atl_arena_strdup(&arena, config->program->node);
     request.epoch = report->epoch;
     request.sequence = ++report->sequence;
@@ -39,7 +39,7 @@ static void push_tasks(struct config_report *report)
     pb_store_push_request_set_source(&request, source);
     request.task = atl_arena_array(&arena, Atoll__Store__V1__TaskStatus *, report->count + 1);
     for (size_t i = 0; i < report->count; i++) {
-        Atoll__Store__V1__TaskStatus *task = pb_store_task_status_new(&arena);
+        auto task = pb_store_task_status_new(&arena);
         task->upid = report->tasks[i].upid;
         task->has_endtime = report->tasks[i].ended > 0;
         task->endtime = report->tasks[i].ended;

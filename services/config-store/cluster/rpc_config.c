@@ -41,7 +41,7 @@ static Atoll__Cluster__V1__ClusterWork *new_spec(struct config_service *config,
                                                  const char *const links[CONFIG_LINKS_MAX],
                                                  struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__ClusterWork *spec = pb_cluster_cluster_work_new(arena);
+    auto spec = pb_cluster_cluster_work_new(arena);
     spec->node = atl_arena_strdup(arena, config->program->node);
     spec->state_dir = atl_arena_strdup(arena, config->program->state_dir);
     spec->run_dir = atl_arena_strdup(arena, config->program->run_dir);
@@ -240,11 +240,11 @@ static void handle_nodes(struct config_service *config, struct atl_request *requ
     struct config_corosync conf = {.count = 0};
     if (config_cluster_conf(config->cluster, arena, &conf, NULL) != ATL_OK)
         conf.count = 0; /* standalone: an empty list */
-    Atoll__Cluster__V1__ListConfigNodesReply reply = pb_cluster_list_config_nodes_reply();
+    auto reply = pb_cluster_list_config_nodes_reply();
     reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__ConfigNodesRow *, conf.count + 1);
     for (size_t i = 0; i < conf.count; i++) {
         const struct config_corosync_node *node = &conf.nodes[i];
-        Atoll__Cluster__V1__ConfigNodesRow *row = pb_cluster_config_nodes_row_new(arena);
+        auto row = pb_cluster_config_nodes_row_new(arena);
         row->node = row->name = atl_arena_strdup(arena, node->name);
         pb_cluster_config_nodes_row_set_nodeid(row, node->id);
         pb_cluster_config_nodes_row_set_quorum_votes(row, node->votes);
@@ -259,7 +259,7 @@ static void handle_nodes(struct config_service *config, struct atl_request *requ
 static Atoll__Cluster__V1__GetTotemReply *build_totem(const struct config_corosync *conf,
                                                       struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__GetTotemReply *reply = pb_cluster_get_totem_reply_new(arena);
+    auto reply = pb_cluster_get_totem_reply_new(arena);
     if (conf->cluster == NULL)
         return reply;
     reply->cluster_name = atl_arena_strdup(arena, conf->cluster);
@@ -284,7 +284,7 @@ static void handle_totem(struct config_service *config, struct atl_request *requ
 static void handle_api_version(struct config_service *, struct atl_request *request,
                                const Atoll__Cluster__V1__GetApiVersionRequest *)
 {
-    Atoll__Cluster__V1__GetApiVersionReply reply = pb_cluster_get_api_version_reply();
+    auto reply = pb_cluster_get_api_version_reply();
     pb_cluster_get_api_version_reply_set_version(&reply, API_VERSION);
     atl_request_reply(request, &reply.base);
 }
@@ -304,7 +304,7 @@ static Atoll__Cluster__V1__JoinNodeRow *join_row(struct config_service *config,
                                                  const struct config_corosync_node *node,
                                                  struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__JoinNodeRow *row = pb_cluster_join_node_row_new(arena);
+    auto row = pb_cluster_join_node_row_new(arena);
     row->name = atl_arena_strdup(arena, node->name);
     pb_cluster_join_node_row_set_nodeid(row, node->id);
     pb_cluster_join_node_row_set_quorum_votes(row, node->votes);
@@ -323,7 +323,7 @@ static enum atl_code handle_join_info(struct config_service *config, struct atl_
 {
     struct atl_arena *arena = atl_request_arena(request);
     struct config_corosync conf;
-    Atoll__Cluster__V1__GetJoinInfoReply reply = pb_cluster_get_join_info_reply();
+    auto reply = pb_cluster_get_join_info_reply();
     ATL_TRY(config_cluster_conf(config->cluster, arena, &conf, err));
     const char *preferred = params->node ?: config->program->node;
     if (config_corosync_find(&conf, preferred) == NULL)

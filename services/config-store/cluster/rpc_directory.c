@@ -20,7 +20,7 @@ struct announce_op { /* lives as long as the request */
 
 static void answer_announce(struct atl_request *request, bool unchanged)
 {
-    Atoll__Store__V1__AnnounceReply reply = pb_store_announce_reply();
+    auto reply = pb_store_announce_reply();
     pb_store_announce_reply_set_unchanged(&reply, unchanged);
     atl_request_reply(request, &reply.base);
 }
@@ -47,7 +47,7 @@ static Atoll__Store__V1__ServiceKey *find_or_add_key(Atoll__Store__V1__Directory
         atl_arena_array(arena, Atoll__Store__V1__ServiceKey *, record->n_key + 1);
     for (size_t i = 0; i < record->n_key; i++)
         lines[i] = record->key[i];
-    Atoll__Store__V1__ServiceKey *line = pb_store_service_key_new(arena);
+    auto line = pb_store_service_key_new(arena);
     line->service = atl_arena_strdup(arena, service);
     lines[record->n_key++] = line;
     record->key = lines;
@@ -142,7 +142,7 @@ static enum atl_code handle_announce(struct config_service *config, struct atl_r
 static void add_record(Atoll__Store__V1__LookReply *reply, const struct config_file *file,
                        struct atl_arena *arena)
 {
-    Atoll__Store__V1__LookReply__Record *record = pb_store_look_reply_record_new(arena);
+    auto record = pb_store_look_reply_record_new(arena);
     record->node = atl_arena_strdup(arena, file->path + strlen(ATL_DIRECTORY_PREFIX));
     record->content.data = atl_arena_copy(arena, file->bytes, file->size);
     record->content.len = file->size;
@@ -166,7 +166,7 @@ static enum atl_code handle_look(struct config_service *config, struct atl_reque
     const char *from = atl_request_principal(request)->node;
     if ((from != NULL && !is_associate(config, from)) || config_tree_get(tree, own) == NULL)
         return atl_fail(err, ATL_E_DENIED, NULL, "node '%s' is not in a cluster", config->program->node);
-    Atoll__Store__V1__LookReply reply = pb_store_look_reply();
+    auto reply = pb_store_look_reply();
     reply.record = atl_arena_array(arena, Atoll__Store__V1__LookReply__Record *, ATL_DIRECTORY_NODES);
     for (size_t at = config_tree_seek(tree, ATL_DIRECTORY_PREFIX);
          at < tree->count && reply.n_record < ATL_DIRECTORY_NODES &&

@@ -114,7 +114,7 @@ enum atl_code config_handle_leave(struct config_service *config, struct atl_requ
         return atl_fail(err, ATL_E_STATE, NULL,
                         "no other node is online to remove this one; add --force 1 to leave anyway");
     cluster->leave_request = request;
-    Atoll__Cluster__V1__TakeOutRequest take = pb_cluster_take_out_request();
+    auto take = pb_cluster_take_out_request();
     const struct atl_call_options options = {.deadline = CALL_DEADLINE, .node = other};
     (void)atl_bus_call(config->bus, &atl_rpc_cluster_v1_Peers_TakeOut, &take.base, &options, on_removal_reply,
                        cluster);

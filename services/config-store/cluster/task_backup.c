@@ -38,7 +38,7 @@ static enum atl_code list_once(struct config_cluster_task *cluster_task, struct 
                                bool *ret_whole, struct atl_error *err)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
-    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    auto list = pb_store_list_request();
     *ret_whole = true;
     for (bool more = true, first = true; more; first = false) {
         const ProtobufCMessage *answer = NULL;

@@ -65,7 +65,7 @@ static void store_joining_record(struct config_voter *voter, uint64_t member)
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const struct config_cluster *cluster = voter->cluster;
     char *links[] = {atl_arena_strdup(&arena, cluster->conf.address)};
-    Atoll__Cluster__V1__Joining joining = pb_cluster_joining();
+    auto joining = pb_cluster_joining();
     joining.member = member;
     joining.deadline = atl_clock_wall_seconds() + CONFIG_JOIN_DEADLINE;
     joining.by = atl_arena_strdup(&arena, cluster->node_files.node);

@@ -28,12 +28,12 @@ void config_events_handle_list_keys(struct config_events *events, struct atl_req
 {
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_event_keys *keys = config_events_read_keys(events->config, arena);
-    Atoll__Events__V1__ListKeysReply reply = pb_events_list_keys_reply();
+    auto reply = pb_events_list_keys_reply();
     char server_key[CONFIG_EVENT_KEY_LENGTH + 1];
     bool has_server = keys->server_secret != NULL && zmq_curve_public(server_key, keys->server_secret) == 0;
     size_t capacity = 0;
     for (size_t i = 0; i < keys->count; i++) {
-        Atoll__Events__V1__KeyRow *row = pb_events_key_row_new(arena);
+        auto row = pb_events_key_row_new(arena);
         pb_events_key_row_set_name(row, keys->items[i].name);
         pb_events_key_row_set_public_key(row, keys->items[i].public_key);
         pb_events_key_row_copy_server_key(row, arena, has_server ? server_key : NULL);
@@ -65,7 +65,7 @@ static void on_authorized(const struct config_store_result *result, void *user)
         atl_request_fail(op->request, &result->error, NULL);
         return;
     }
-    Atoll__Events__V1__AuthorizeReply reply = pb_events_authorize_reply();
+    auto reply = pb_events_authorize_reply();
     reply.name = op->params->name;
     reply.public_key = op->public_key;
     reply.secret_key = op->secret_key[0] != '\0' ? op->secret_key : NULL;

@@ -53,11 +53,11 @@ static void unlink_waiter(struct config_event_waiter *waiter)
 static void answer_waiter(struct config_event_waiter *waiter, const struct config_event_list *list, bool busy)
 {
     struct atl_arena *arena = atl_request_arena(waiter->request);
-    Atoll__Events__V1__ReadReply reply = pb_events_read_reply();
+    auto reply = pb_events_read_reply();
     size_t capacity = 0;
     reply.id = config_cursor_to_text(&waiter->cursor, arena);
     for (size_t i = 0; list != NULL && i < list->count; i++) {
-        Atoll__Events__V1__Event *event = pb_events_event_new(arena);
+        auto event = pb_events_event_new(arena);
         event->id = config_cursor_to_text(&list->items[i].cursor, arena);
         pb_events_event_set_event(event, list->items[i].name);
         pb_events_event_set_data(event, list->items[i].data);

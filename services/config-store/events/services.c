@@ -29,7 +29,7 @@ static uint32_t read_pid(const char *run_dir, const char *name)
 
 static Atoll__Events__V1__ServiceRow build_row(const char *node, const char *name, uint32_t pid)
 {
-    Atoll__Events__V1__ServiceRow row = pb_events_service_row();
+    auto row = pb_events_service_row();
     pb_events_service_row_set_node(&row, node);
     pb_events_service_row_set_service(&row, name);
     pb_events_service_row_set_status(&row, pid != 0 ? "running" : "stopped");
@@ -51,10 +51,10 @@ void config_events_poll_own_services(struct config_events *events)
 Atoll__Events__V1__ListServicesReply config_events_own_services(const struct atl_program *program,
                                                                 struct atl_arena *arena)
 {
-    Atoll__Events__V1__ListServicesReply reply = pb_events_list_services_reply();
+    auto reply = pb_events_list_services_reply();
     size_t capacity = 0;
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Events__V1__ServiceRow *row = pb_events_service_row_new(arena);
+        auto row = pb_events_service_row_new(arena);
         *row = build_row(program->node, names[i], read_pid(program->run_dir, names[i]));
         pb_events_list_services_reply_add_entry(&reply, arena, &capacity, row);
     }

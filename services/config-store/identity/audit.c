@@ -78,7 +78,7 @@ static enum atl_code handle_add(struct config_audit *audit, struct atl_request *
 
 static void reply_entries(struct atl_request *request, const struct config_audit_search *search)
 {
-    Atoll__Access__V1__AuditEntries reply = pb_access_audit_entries();
+    auto reply = pb_access_audit_entries();
     reply.entry = search->entries;
     reply.n_entry = search->count;
     atl_request_reply(request, &reply.base);

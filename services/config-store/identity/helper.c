@@ -160,7 +160,7 @@ Atoll__Access__V1__HelperRequest *config_helper_request(const struct config_serv
                                                         Atoll__Access__V1__Realm *realm,
                                                         struct atl_arena *arena)
 {
-    Atoll__Access__V1__HelperRequest *input = pb_access_helper_request_new(arena);
+    auto input = pb_access_helper_request_new(arena);
     size_t size = 0;
     const char *secret = config_text_ahead(config, config_realm_secret_path(realm->realm, arena), &size);
     pb_access_helper_request_set_job(input, job);

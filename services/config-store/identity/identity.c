@@ -116,7 +116,7 @@ static void publish_node_key(struct config_identity *identity, struct config_txn
     uint8_t public_key[ATL_KEY_SIZE];
     atl_assertion_public(identity->node_key, public_key);
     ProtobufCBinaryData key = {.data = public_key, .len = sizeof public_key};
-    Atoll__Store__V1__NodeKeys keys = pb_store_node_keys();
+    auto keys = pb_store_node_keys();
     keys.n_ed25519 = 1;
     keys.ed25519 = &key;
     size_t size = atoll__store__v1__node_keys__get_packed_size(&keys);

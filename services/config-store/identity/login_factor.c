@@ -80,7 +80,7 @@ static void send_challenge(const struct config_login *login, const Atoll__Access
     const struct config_signer signer = config_identity_signer(login->config->identity, arena);
     const char *payload =
         atl_arena_format(arena, CHALLENGE_PREFIX "%s", atl_url_escape(list_offers(login, factors), arena));
-    Atoll__Access__V1__LoginReply reply = pb_access_login_reply();
+    auto reply = pb_access_login_reply();
     pb_access_login_reply_set_need_tfa(&reply, true);
     pb_access_login_reply_set_username(&reply, login->user);
     reply.ticket = config_signed_create(&signer, challenge_purpose(login, factors), payload);
@@ -163,7 +163,7 @@ static void verify_key(struct answer_op *op, const Atoll__Access__V1__StoredFact
     json_object *parsed ATL_JSON_AT_EXIT = atl_json_parse(offers, strlen(offers));
     char *nonce =
         atl_json_trimmed(atl_json_get(atl_json_get(parsed, "webauthn"), "publicKey"), "challenge", arena);
-    Atoll__Access__V1__HelperRequest input = pb_access_helper_request();
+    auto input = pb_access_helper_request();
     struct config_ceremony ceremony;
     struct atl_error error = {0};
     if (nonce == NULL || config_ceremony_load(login->config, &ceremony, arena, NULL) != ATL_OK) {

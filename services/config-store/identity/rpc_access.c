@@ -23,17 +23,17 @@ static Atoll__Access__V1__PermissionEntry *permission_entry(struct atl_subject *
                                                             struct atl_arena *arena)
 {
     struct atl_granted granted = atl_subject_granted(subject, path);
-    Atoll__Access__V1__PrivilegeMap *map = pb_access_privilege_map_new(arena);
+    auto map = pb_access_privilege_map_new(arena);
     map->entry = atl_arena_array(arena, Atoll__Access__V1__PrivilegeFlag *, atl_priv_count);
     for (size_t bit = 0; bit < atl_priv_count; bit++) {
         if ((granted.privs >> bit & 1) == 0)
             continue;
-        Atoll__Access__V1__PrivilegeFlag *flag = pb_access_privilege_flag_new(arena);
+        auto flag = pb_access_privilege_flag_new(arena);
         flag->key = atl_arena_strdup(arena, atl_priv_names[bit]);
         pb_access_privilege_flag_set_value(flag, (granted.propagate >> bit & 1) != 0);
         map->entry[map->n_entry++] = flag;
     }
-    Atoll__Access__V1__PermissionEntry *entry = pb_access_permission_entry_new(arena);
+    auto entry = pb_access_permission_entry_new(arena);
     entry->key = atl_arena_strdup(arena, path);
     entry->value = map;
     return entry;
@@ -102,7 +102,7 @@ static enum atl_code handle_permissions(struct config_service *config, struct at
     struct atl_list paths = interesting_paths(subject.acl, params->path, arena);
     if (params->path != NULL && paths.count == 0)
         return atl_fail(err, ATL_E_INVALID, "path", "'%s' is not an access path", params->path);
-    Atoll__Access__V1__GetPermissionsReply reply = pb_access_get_permissions_reply();
+    auto reply = pb_access_get_permissions_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__PermissionEntry *, paths.count + 1);
     for (size_t i = 0; i < paths.count; i++) {
         Atoll__Access__V1__PermissionEntry *entry = permission_entry(&subject, paths.items[i], arena);
@@ -119,7 +119,7 @@ static Atoll__Access__V1__AclRow *rule_row(struct atl_arena *arena, const struct
 {
     static const char *const kinds[] = {
         [ATL_SUBJECT_USER] = "user", [ATL_SUBJECT_GROUP] = "group", [ATL_SUBJECT_TOKEN] = "token"};
-    Atoll__Access__V1__AclRow *row = pb_access_acl_row_new(arena);
+    auto row = pb_access_acl_row_new(arena);
     row->path = atl_arena_strdup(arena, rule->path);
     row->roleid = atl_arena_strdup(arena, rule->role);
     row->ugid = atl_arena_strdup(arena, rule->subject);
@@ -138,7 +138,7 @@ static void handle_list_acl(struct config_service *config, struct atl_request *r
         return;
     bool all = atl_subject_may(&subject, "/access", atl_priv_from_text("Sys.Audit"), 0);
     config_report_users(config, request, &subject);
-    Atoll__Access__V1__ListAclReply reply = pb_access_list_acl_reply();
+    auto reply = pb_access_list_acl_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__AclRow *, subject.acl->rule_count + 1);
     for (size_t i = 0; i < subject.acl->rule_count; i++) {
         const struct atl_rule *rule = &subject.acl->rules[i];

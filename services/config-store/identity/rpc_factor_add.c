@@ -109,7 +109,7 @@ static void on_key_read(const Atoll__Access__V1__HelperReply *reply, const struc
 /* These three answer the request later, unless they return an error. */
 static enum atl_code add_key(struct add_op *op, struct atl_error *err)
 {
-    Atoll__Access__V1__HelperRequest call = pb_access_helper_request();
+    auto call = pb_access_helper_request();
     struct config_ceremony ceremony;
     ATL_TRY(config_ceremony_load(op->config, &ceremony, op->arena, err));
     ceremony.challenge = read_key_challenge(op);
@@ -149,7 +149,7 @@ static void add_factor(void *user)
 {
     struct add_op *op = user;
     struct atl_error error = {0};
-    Atoll__Access__V1__Factor *info = pb_access_factor_new(op->arena);
+    auto info = pb_access_factor_new(op->arena);
     char uuid[ATL_UUID_SIZE];
     info->type = op->input->type;
     info->id = has_type(op, "recovery") ? info->type : atl_arena_strdup(op->arena, atl_random_uuid(uuid));

@@ -55,7 +55,7 @@ static void handle_list_all(struct config_service *config, struct atl_request *r
     if (!config_get_subject(config, request, &subject))
         return;
     const bool *visible = config_visible_users(&subject, arena);
-    Atoll__Access__V1__ListAllFactorsReply reply = pb_access_list_all_factors_reply();
+    auto reply = pb_access_list_all_factors_reply();
     size_t capacity = 0;
     for (size_t i = 0; i < subject.acl->user_count; i++) {
         const struct atl_user *entry = &subject.acl->users[i];
@@ -65,7 +65,7 @@ static void handle_list_all(struct config_service *config, struct atl_request *r
             config_factors_load(config, subject.acl, entry->id, arena);
         if (factors->n_factor == 0)
             continue;
-        Atoll__Access__V1__UserFactors *row = pb_access_user_factors_new(arena);
+        auto row = pb_access_user_factors_new(arena);
         pb_access_user_factors_set_userid(row, entry->id);
         row->entries = infos_of(factors, arena);
         row->n_entries = factors->n_factor;
@@ -84,7 +84,7 @@ static void handle_list(struct config_service *config, struct atl_request *reque
     const Atoll__Access__V1__StoredFactors *factors = read_factors(config, request, params->userid);
     if (factors == NULL)
         return;
-    Atoll__Access__V1__ListFactorsReply reply = pb_access_list_factors_reply();
+    auto reply = pb_access_list_factors_reply();
     reply.entry = infos_of(factors, atl_request_arena(request));
     reply.n_entry = factors->n_factor;
     atl_request_reply(request, &reply.base);
@@ -118,7 +118,7 @@ static void handle_types(struct config_service *config, struct atl_request *requ
     const Atoll__Access__V1__StoredFactors *factors = read_factors(config, request, params->userid);
     if (factors == NULL)
         return;
-    Atoll__Access__V1__GetFactorTypesReply reply = pb_access_get_factor_types_reply();
+    auto reply = pb_access_get_factor_types_reply();
     reply.realm = config_realm_factor_type(config_factor_of_realm(config, params->userid, arena), arena);
     if (!params->multiple && config_factors_usable(factors, "totp"))
         pb_access_get_factor_types_reply_set_user(&reply, "oath");
@@ -255,7 +255,7 @@ static bool unlock_factors(struct config_edit *edit, const void *input)
     Atoll__Access__V1__StoredFactors *factors = config_factors_begin_change(edit, params->userid);
     if (factors == NULL)
         return false;
-    Atoll__Access__V1__UnlockFactorsReply *reply = pb_access_unlock_factors_reply_new(edit->acl->arena);
+    auto reply = pb_access_unlock_factors_reply_new(edit->acl->arena);
     pb_access_unlock_factors_reply_set_was_locked(reply,
                                                   config_factors_unlock(factors, atl_clock_wall_seconds()));
     if (factors->n_factor > 0)

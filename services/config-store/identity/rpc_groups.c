@@ -29,13 +29,13 @@ void config_handle_list_groups(struct config_service *config, struct atl_request
     const struct atl_acl *acl = subject.acl;
     atl_privs any = atl_priv_from_text("User.Modify") | atl_priv_from_text("Sys.Audit") |
                     atl_priv_from_text("Group.Allocate");
-    Atoll__Access__V1__ListGroupsReply reply = pb_access_list_groups_reply();
+    auto reply = pb_access_list_groups_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__GroupsRow *, acl->group_count + 1);
     for (size_t i = 0; i < acl->group_count; i++) {
         const struct atl_group *group = &acl->groups[i];
         if (!atl_subject_may(&subject, atl_arena_format(arena, "/access/groups/%s", group->id), any, 0))
             continue;
-        Atoll__Access__V1__GroupsRow *row = pb_access_groups_row_new(arena);
+        auto row = pb_access_groups_row_new(arena);
         row->groupid = atl_arena_strdup(arena, group->id);
         row->comment = comment_of(group, arena);
         row->users = atl_list_to_text(&group->members, arena);
@@ -55,7 +55,7 @@ void config_handle_get_group(struct config_service *config, struct atl_request *
     const struct atl_group *group = find_group(request, acl, params->groupid);
     if (group == NULL)
         return;
-    Atoll__Access__V1__GetGroupReply reply = pb_access_get_group_reply();
+    auto reply = pb_access_get_group_reply();
     reply.comment = comment_of(group, arena);
     reply.members = atl_arena_array(arena, char *, group->members.count + 1);
     for (size_t i = 0; i < group->members.count; i++)

@@ -19,7 +19,7 @@ static void reply_assertion(struct config_service *config, struct atl_request *r
     size_t size = 0;
     const uint8_t *packed = config_identity_assert(config->identity, &caller, arena, &size);
     ProtobufCAllocator allocator = atl_arena_allocator(arena);
-    Atoll__Store__V1__AuthenticateReply reply = pb_store_authenticate_reply();
+    auto reply = pb_store_authenticate_reply();
     reply.assertion = atoll__bus__v1__signed_assertion__unpack(&allocator, size, packed);
     reply.user = atl_arena_strdup(arena, caller.user);
     reply.token = atl_arena_copy_text(arena, caller.token);
@@ -139,7 +139,7 @@ struct set_op { /* lives as long as the request */
 static void reply_set(const struct config_store_result *result, void *user)
 {
     struct atl_request *request = user;
-    Atoll__Store__V1__SetPasswordReply reply = pb_store_set_password_reply();
+    auto reply = pb_store_set_password_reply();
     if (result->code != ATL_OK)
         atl_request_fail(request, &result->error, NULL);
     else

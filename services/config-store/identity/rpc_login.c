@@ -161,7 +161,7 @@ void config_login_finish(const struct config_login *login)
     struct atl_subject subject;
     if (!config_login_check_account(login, &subject))
         return;
-    Atoll__Access__V1__LoginReply reply = pb_access_login_reply();
+    auto reply = pb_access_login_reply();
     reply.username = atl_arena_strdup(arena, login->user);
     if (login->path != NULL && login->privs != NULL) {
         atl_privs requested = privs_of_list(login->privs, arena);

@@ -45,7 +45,7 @@ static void on_discovered(const Atoll__Access__V1__HelperReply *reply, const str
         config_refuse(op->login.request, ATL_E_UNAVAILABLE, NULL, "%s", error->text);
         return;
     }
-    Atoll__Access__V1__OpenidUrlReply output = pb_access_openid_url_reply();
+    auto output = pb_access_openid_url_reply();
     output.url = config_openid_url(&op->openid, op->realm->settings->server, reply->authorization_endpoint);
     atl_request_reply(op->login.request, &output.base);
 }

@@ -41,7 +41,7 @@ static Atoll__Pool__V1__MemberState *state_of(const Atoll__Cluster__V1__Resource
 static void add_member(struct members *members, const Atoll__Cluster__V1__ResourcesRow *row,
                        struct atl_arena *arena)
 {
-    Atoll__Pool__V1__PoolsRowMembersEntry *entry = pb_pool_pools_row_members_entry_new(arena);
+    auto entry = pb_pool_pools_row_members_entry_new(arena);
     entry->id = row->id;
     entry->node = row->node;
     entry->storage = row->storage;
@@ -93,14 +93,14 @@ static enum atl_code handle_list(struct config_service *config, struct atl_reque
     const struct atl_acl *acl = subject.acl;
     const struct config_pools pools = config_pools_read(config_store_tree(config->store), acl, arena);
     const struct atl_objects names = config_pool_names_read(pools.tree, arena);
-    Atoll__Pool__V1__ListPoolsReply reply = pb_pool_list_pools_reply();
+    auto reply = pb_pool_list_pools_reply();
     reply.entry = atl_arena_array(arena, Atoll__Pool__V1__PoolsRow *, acl->pool_count + 1);
     for (size_t i = 0; i < acl->pool_count; i++) {
         const struct atl_pool *pool = &acl->pools[i];
         if ((params->poolid != NULL && strcmp(params->poolid, pool->id) != 0) ||
             !atl_subject_may(&subject, atl_arena_format(arena, "/pool/%s", pool->id), audit, 0))
             continue;
-        Atoll__Pool__V1__PoolsRow *row = pb_pool_pools_row_new(arena);
+        auto row = pb_pool_pools_row_new(arena);
         row->poolid = atl_arena_strdup(arena, pool->id);
         row->comment = comment_of(pool, arena);
         row->display_name = config_pool_name(&names, pool->id);
@@ -133,7 +133,7 @@ static enum atl_code handle_get(struct config_service *config, struct atl_reques
         return atl_fail(err, ATL_E_ABSENT, "poolid", ATL_CODED("no-such-pool", "pool '%s' does not exist"),
                         params->poolid);
     struct members members = find_members(config, &subject, pool, params->type, arena);
-    Atoll__Pool__V1__GetPoolReply reply = pb_pool_get_pool_reply();
+    auto reply = pb_pool_get_pool_reply();
     reply.poolid = params->poolid;
     reply.comment = comment_of(pool, arena);
     const struct config_pools pools = config_pools_read(config_store_tree(config->store), subject.acl, arena);
@@ -145,7 +145,7 @@ static enum atl_code handle_get(struct config_service *config, struct atl_reques
     reply.members = atl_arena_array(arena, Atoll__Pool__V1__GetPoolReplyMembersEntry *, members.count + 1);
     for (size_t i = 0; i < members.count; i++) {
         const Atoll__Pool__V1__PoolsRowMembersEntry *from = members.items[i];
-        Atoll__Pool__V1__GetPoolReplyMembersEntry *entry = pb_pool_get_pool_reply_members_entry_new(arena);
+        auto entry = pb_pool_get_pool_reply_members_entry_new(arena);
         entry->id = from->id;
         entry->node = from->node;
         entry->storage = from->storage;

@@ -23,10 +23,10 @@ void config_handle_list_domains(struct config_service *config, struct atl_reques
     for (size_t i = 0; i < realms.count; i++)
         if (config_realms_at(&realms, i) != NULL)
             atl_list_add(&names, realms.items[i].name, arena);
-    Atoll__Access__V1__ListDomainsReply reply = pb_access_list_domains_reply();
+    auto reply = pb_access_list_domains_reply();
     for (size_t i = 0; i < names.count; i++) {
         const Atoll__Access__V1__Realm *realm = config_realms_find(&realms, names.items[i]);
-        Atoll__Access__V1__DomainsRow *row = pb_access_domains_row_new(arena);
+        auto row = pb_access_domains_row_new(arena);
         row->realm = realm->realm;
         row->type = realm->type;
         row->comment = realm->settings->comment;
@@ -54,7 +54,7 @@ enum atl_code config_handle_get_domain(struct config_service *config, struct atl
     if (realm == NULL)
         return atl_fail(err, ATL_E_ABSENT, "realm", ATL_CODED("no-such-realm", "domain '%s' does not exist"),
                         params->realm);
-    Atoll__Access__V1__GetDomainReply reply = pb_access_get_domain_reply();
+    auto reply = pb_access_get_domain_reply();
     reply.type = realm->type;
     reply.comment = realm->settings->comment;
     reply.tfa = realm->settings->tfa;

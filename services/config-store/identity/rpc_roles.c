@@ -45,11 +45,11 @@ void config_handle_list_roles(struct config_service *config, struct atl_request 
         atl_list_append(&names, atl_builtin_role_at(i)->name, arena);
     for (size_t i = 0; i < acl->role_count; i++)
         atl_list_append(&names, acl->roles[i].id, arena);
-    Atoll__Access__V1__ListRolesReply reply = pb_access_list_roles_reply();
+    auto reply = pb_access_list_roles_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__RolesRow *, names.count);
     for (size_t i = 0; i < names.count; i++) {
         struct atl_list privs = privileges_of(acl, names.items[i], arena);
-        Atoll__Access__V1__RolesRow *row = pb_access_roles_row_new(arena);
+        auto row = pb_access_roles_row_new(arena);
         row->roleid = atl_arena_strdup(arena, names.items[i]);
         row->privs = atl_list_to_text(&privs, arena);
         pb_access_roles_row_set_special(row, atl_builtin_role(row->roleid) != NULL);
@@ -69,10 +69,10 @@ void config_handle_get_role(struct config_service *config, struct atl_request *r
     if (atl_builtin_role(params->roleid) == NULL && find_custom(request, acl, params->roleid) == NULL)
         return;
     struct atl_list privs = privileges_of(acl, params->roleid, arena);
-    Atoll__Access__V1__PrivilegeMap reply = pb_access_privilege_map();
+    auto reply = pb_access_privilege_map();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__PrivilegeFlag *, privs.count + 1);
     for (size_t i = 0; i < privs.count; i++) {
-        Atoll__Access__V1__PrivilegeFlag *flag = pb_access_privilege_flag_new(arena);
+        auto flag = pb_access_privilege_flag_new(arena);
         flag->key = atl_arena_strdup(arena, privs.items[i]);
         pb_access_privilege_flag_set_value(flag, true);
         reply.entry[reply.n_entry++] = flag;

@@ -20,7 +20,7 @@ enum atl_code config_sync_prepare(const struct config_service *config, const cha
     if (realm == NULL)
         return atl_fail(err, ATL_E_ABSENT, "realm", ATL_CODED("no-such-realm", "domain '%s' does not exist"),
                         name);
-    Atoll__Access__V1__SyncWork *work = pb_access_sync_work_new(arena);
+    auto work = pb_access_sync_work_new(arena);
     ATL_TRY(config_sync_options(realm, options, arena, &work->options, err));
     work->helper = config_helper_request(config, "ldap-list", realm, arena);
     pb_access_helper_request_set_with_groups(work->helper, strcmp(work->options->scope, "users") != 0);

@@ -58,13 +58,13 @@ enum atl_code config_handle_list_tokens(struct config_service *config, struct at
         return atl_fail(err, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
                         params->userid);
     const char *prefix = full_id(request, params->userid, "");
-    Atoll__Access__V1__ListTokensReply reply = pb_access_list_tokens_reply();
+    auto reply = pb_access_list_tokens_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__TokensRow *, acl->token_count + 1);
     for (size_t i = 0; i < acl->token_count; i++) {
         const struct atl_token *token = &acl->tokens[i];
         if (!atl_text_begins(token->id, prefix))
             continue;
-        Atoll__Access__V1__TokensRow *row = pb_access_tokens_row_new(arena);
+        auto row = pb_access_tokens_row_new(arena);
         row->tokenid = atl_arena_strdup(arena, token->id + strlen(prefix));
         row->comment = dup_or_null(arena, token->comment);
         pb_access_tokens_row_set_expire(row, token->expire);
@@ -84,7 +84,7 @@ void config_handle_get_token(struct config_service *config, struct atl_request *
         no_such_token(request, id);
         return;
     }
-    Atoll__Access__V1__GetTokenReply reply = pb_access_get_token_reply();
+    auto reply = pb_access_get_token_reply();
     reply.comment = dup_or_null(atl_request_arena(request), token->comment);
     pb_access_get_token_reply_set_expire(&reply, token->expire);
     pb_access_get_token_reply_set_privsep(&reply, token->separate);
@@ -154,11 +154,11 @@ static void reply_created(const struct config_store_result *result, void *user)
         return;
     }
     struct atl_arena *arena = atl_request_arena(token_result->request);
-    Atoll__Access__V1__CreateTokenReplyInfo info = pb_access_create_token_reply_info();
+    auto info = pb_access_create_token_reply_info();
     info.comment = dup_or_null(arena, token_result->comment);
     pb_access_create_token_reply_info_set_expire(&info, token_result->expire);
     pb_access_create_token_reply_info_set_privsep(&info, token_result->separate);
-    Atoll__Access__V1__CreateTokenReply reply = pb_access_create_token_reply();
+    auto reply = pb_access_create_token_reply();
     reply.full_tokenid = atl_arena_strdup(arena, token_result->id);
     reply.info = &info;
     reply.value = token_result->secret;
@@ -215,7 +215,7 @@ static void reply_updated(const struct config_store_result *result, void *user)
         return;
     }
     struct atl_arena *arena = atl_request_arena(token_result->request);
-    Atoll__Access__V1__UpdateTokenReply reply = pb_access_update_token_reply();
+    auto reply = pb_access_update_token_reply();
     reply.comment = dup_or_null(arena, token_result->comment);
     pb_access_update_token_reply_set_expire(&reply, token_result->expire);
     pb_access_update_token_reply_set_privsep(&reply, token_result->separate);

@@ -43,7 +43,7 @@ static void add_tokens(Atoll__Access__V1__UsersRow *row, const struct atl_acl *a
     row->tokens = atl_arena_array(arena, Atoll__Access__V1__UsersRowTokensEntry *, count + 1);
     for (size_t i = 0; i < count; i++) {
         const struct atl_token *token = &tokens[i];
-        Atoll__Access__V1__UsersRowTokensEntry *entry = pb_access_users_row_tokens_entry_new(arena);
+        auto entry = pb_access_users_row_tokens_entry_new(arena);
         entry->tokenid = atl_arena_strdup(arena, strchr(token->id, '!') + 1);
         entry->comment = dup_or_null(arena, token->comment);
         pb_access_users_row_tokens_entry_set_expire(entry, token->expire);
@@ -56,7 +56,7 @@ static void add_tokens(Atoll__Access__V1__UsersRow *row, const struct atl_acl *a
 static Atoll__Access__V1__UsersRow *user_row(const struct atl_acl *acl, const struct atl_user *user,
                                              const struct atl_list *groups, struct atl_arena *arena)
 {
-    Atoll__Access__V1__UsersRow *row = pb_access_users_row_new(arena);
+    auto row = pb_access_users_row_new(arena);
     row->userid = atl_arena_strdup(arena, user->id);
     pb_access_users_row_set_enable(row, user->enabled);
     pb_access_users_row_set_expire(row, user->expire);
@@ -137,7 +137,7 @@ void config_handle_list_users(struct config_service *config, struct atl_request 
     const bool *visible = config_visible_users(&subject, arena);
     const struct atl_objects realms = config_current_realms(config, arena);
     config_report_users(config, request, &subject);
-    Atoll__Access__V1__ListUsersReply reply = pb_access_list_users_reply();
+    auto reply = pb_access_list_users_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__UsersRow *, acl->user_count + 1);
     for (size_t i = 0; i < acl->user_count; i++) {
         const struct atl_user *row = &acl->users[i];
@@ -188,7 +188,7 @@ enum atl_code config_handle_get_user(struct config_service *config, struct atl_r
     if (found == NULL)
         return atl_fail(err, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
                         params->userid);
-    Atoll__Access__V1__GetUserReply reply = pb_access_get_user_reply();
+    auto reply = pb_access_get_user_reply();
     pb_access_get_user_reply_set_enable(&reply, found->enabled);
     pb_access_get_user_reply_set_expire(&reply, found->expire);
     reply.firstname = dup_or_null(arena, found->firstname);

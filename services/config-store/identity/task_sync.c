@@ -39,7 +39,7 @@ enum atl_code config_task_sync(struct atl_task *task, struct atl_error *err)
     }
     atl_task_log(task, "the directory lists %zu users and %zu groups", listed->listing->n_user,
                  listed->listing->n_group);
-    Atoll__Access__V1__ApplySyncRequest apply = pb_access_apply_sync_request();
+    auto apply = pb_access_apply_sync_request();
     const ProtobufCMessage *report = NULL;
     apply.realm = work->helper->realm->realm;
     apply.options = work->options;

@@ -84,7 +84,7 @@ static enum atl_code write_part(const char *path, const Atoll__Import__V1__Uploa
 static enum atl_code handle_upload(struct config_imports *imports, struct atl_request *request,
                                    const Atoll__Import__V1__UploadRequest *in, struct atl_error *err)
 {
-    Atoll__Import__V1__UploadReply reply = pb_import_upload_reply();
+    auto reply = pb_import_upload_reply();
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     char id[ATL_UUID_SIZE];
     if (!atl_base64_decode(in->data, &bytes) || bytes.length == 0)
@@ -109,7 +109,7 @@ static void handle_import(struct config_imports *imports, struct atl_request *re
                           const Atoll__Import__V1__ImportRequest *params)
 {
     Atoll__Import__V1__ImportRequest in = *params;
-    Atoll__Import__V1__Work work = pb_import_work();
+    auto work = pb_import_work();
     if (in.token == NULL && (strchr(in.source, '/') != NULL ||
                              access(path_of(imports, request, CONFIG_IMPORT_UPLOAD, in.source), R_OK) != 0)) {
         config_refuse(
@@ -125,7 +125,7 @@ static void handle_confirm(struct config_imports *imports, struct atl_request *r
                            const Atoll__Import__V1__ConfirmRequest *params)
 {
     Atoll__Import__V1__ConfirmRequest in = *params;
-    Atoll__Import__V1__Work work = pb_import_work();
+    auto work = pb_import_work();
     work.confirm = &in;
     start_task(imports, request, "pveconfirm", work);
 }
@@ -175,7 +175,7 @@ static enum atl_code handle_report(struct config_imports *imports, struct atl_re
 static enum atl_code handle_read(struct config_imports *imports, struct atl_request *request,
                                  const Atoll__Export__V1__ReadRequest *in, struct atl_error *err)
 {
-    Atoll__Export__V1__ReadReply reply = pb_export_read_reply();
+    auto reply = pb_export_read_reply();
     ATL_CLOSE_AT_EXIT int fd =
         open(path_of(imports, request, CONFIG_IMPORT_EXPORT, ""), O_RDONLY | O_CLOEXEC);
     char *bytes = atl_arena_alloc(atl_request_arena(request), PART_BYTES);

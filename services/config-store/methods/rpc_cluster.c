@@ -21,7 +21,7 @@
 static void handle_version(struct config_service *config, struct atl_request *request,
                            const Atoll__Cluster__V1__GetVersionRequest *)
 {
-    Atoll__Cluster__V1__GetVersionReply reply = pb_cluster_get_version_reply();
+    auto reply = pb_cluster_get_version_reply();
     /* This is the version of the API: clients choose their parameters by it. */
     pb_cluster_get_version_reply_set_version(&reply, "9.0.0");
     pb_cluster_get_version_reply_set_release(&reply, "9.0");
@@ -91,7 +91,7 @@ static void add_nodes(struct list_op *list_op)
     for (size_t i = 0; i < count; i++) {
         Atoll__Cluster__V1__ResourcesRow *row = &nodes[i]->row;
         if (!may_see(list_op, nodes[i]->acl_path, audit)) {
-            Atoll__Cluster__V1__ResourcesRow *plain = pb_cluster_resources_row_new(list_op->arena);
+            auto plain = pb_cluster_resources_row_new(list_op->arena);
             plain->id = row->id;
             plain->type = row->type;
             plain->node = row->node;
@@ -114,7 +114,7 @@ static void add_pools(struct list_op *list_op)
         char *path = atl_arena_format(list_op->arena, "/pool/%s", acl->pools[i].id);
         if (!atl_subject_may(&list_op->subject, path, audit, 0))
             continue;
-        Atoll__Cluster__V1__ResourcesRow *row = pb_cluster_resources_row_new(list_op->arena);
+        auto row = pb_cluster_resources_row_new(list_op->arena);
         row->id = path;
         row->type = atl_arena_strdup(list_op->arena, "pool");
         row->pool = atl_arena_strdup(list_op->arena, acl->pools[i].id);
@@ -132,7 +132,7 @@ static void add_network(const char *node, const struct config_network *network, 
         !may_see(list_op, atl_arena_format(arena, "/sdn/%ss/%s", kind, network->name),
                  atl_priv_from_text("SDN.Audit")))
         return;
-    Atoll__Cluster__V1__ResourcesRow *row = pb_cluster_resources_row_new(arena);
+    auto row = pb_cluster_resources_row_new(arena);
     char *name = atl_arena_strdup(arena, network->name);
     row->type = atl_arena_strdup(arena, list_op->as_sdn ? "sdn" : "network");
     row->node = atl_arena_strdup(arena, node);
@@ -206,7 +206,7 @@ static void handle_notes(struct config_service *config, struct atl_request *requ
 static Atoll__Cluster__V1__NodesRow *node_row(struct config_node_row *node, bool full,
                                               struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__NodesRow *row = pb_cluster_nodes_row_new(arena);
+    auto row = pb_cluster_nodes_row_new(arena);
     row->node = node->row.node;
     row->id = node->row.id;
     row->type = node->row.type;
@@ -243,7 +243,7 @@ static void handle_nodes(struct config_service *config, struct atl_request *requ
     atl_privs audit = atl_priv_from_text("Sys.Audit");
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(config_view_status(config->view), &count);
-    Atoll__Cluster__V1__ListNodesReply reply = pb_cluster_list_nodes_reply();
+    auto reply = pb_cluster_list_nodes_reply();
     reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__NodesRow *, count + 1);
     for (size_t i = 0; i < count; i++)
         reply.entry[reply.n_entry++] =
@@ -274,7 +274,7 @@ static void add_members(struct config_service *config, struct atl_arena *arena,
                         Atoll__Cluster__V1__GetStatusReply *reply)
 {
     const struct atl_membership *now = config_cluster_membership(config->cluster);
-    Atoll__Cluster__V1__StatusRow *row = pb_cluster_status_row_new(arena);
+    auto row = pb_cluster_status_row_new(arena);
     pb_cluster_status_row_set_id(row, "cluster");
     pb_cluster_status_row_set_type(row, "cluster");
     row->name = atl_arena_strdup(arena, now->cluster_name);
@@ -313,7 +313,7 @@ static void handle_status(struct config_service *config, struct atl_request *req
     struct atl_arena *arena = atl_request_arena(request);
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(config_view_status(config->view), &count);
-    Atoll__Cluster__V1__GetStatusReply reply = pb_cluster_get_status_reply();
+    auto reply = pb_cluster_get_status_reply();
     const struct atl_membership *now = config_cluster_membership(config->cluster);
     if (now != NULL) {
         reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__StatusRow *, now->count + 1);
@@ -328,7 +328,7 @@ static void handle_status(struct config_service *config, struct atl_request *req
     }
     reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__StatusRow *, count + 1);
     for (size_t i = 0; i < count; i++) {
-        Atoll__Cluster__V1__StatusRow *row = pb_cluster_status_row_new(arena);
+        auto row = pb_cluster_status_row_new(arena);
         row->id = nodes[i]->row.id;
         row->type = nodes[i]->row.type;
         row->name = nodes[i]->name;
@@ -365,7 +365,7 @@ static void handle_tasks(struct config_service *config, struct atl_request *requ
     bool all = atl_subject_may(&subject, "/", atl_priv_from_text("Sys.Audit"), 0);
     size_t count = 0;
     struct config_task_row *const *tasks = config_status_tasks(config_view_status(config->view), &count);
-    Atoll__Cluster__V1__ListTasksReply reply = pb_cluster_list_tasks_reply();
+    auto reply = pb_cluster_list_tasks_reply();
     reply.entry = atl_arena_array(atl_request_arena(request), Atoll__Cluster__V1__TasksRow *, count + 1);
     const char *self = subject.token ?: subject.user;
     for (size_t i = 0; i < count; i++)
@@ -400,7 +400,7 @@ static void on_ids_found(const struct atl_reply *reply, void *user)
 static void choose_id(struct next_id_op *op)
 {
     enum { SEARCH_MS = 1200 };
-    Atoll__Cluster__V1__GetNextIdReply reply = pb_cluster_get_next_id_reply();
+    auto reply = pb_cluster_get_next_id_reply();
     struct atl_error error = {0};
     if (config_next_id_except(config_store_tree(op->config->store), &op->taken, &reply.vmid, &error) !=
         ATL_OK) {
@@ -413,7 +413,7 @@ static void choose_id(struct next_id_op *op)
         return;
     }
     op->searched = op->searches++ == 0 ? reply.vmid : 0;
-    Atoll__Storage__V1__FindRemainsRequest search = pb_storage_find_remains_request();
+    auto search = pb_storage_find_remains_request();
     pb_storage_find_remains_request_set_vmid(&search, op->searched);
     pb_storage_find_remains_request_set_wait_ms(&search, SEARCH_MS);
     (void)atl_bus_call(op->config->bus, &atl_rpc_storage_v1_Remains_SearchIds, &search.base,
@@ -431,7 +431,7 @@ static enum atl_code handle_next_id(struct config_service *config, struct atl_re
         choose_id(atl_arena_copy(atl_request_arena(request), &op, sizeof op));
         return ATL_OK;
     }
-    Atoll__Cluster__V1__GetNextIdReply reply = pb_cluster_get_next_id_reply();
+    auto reply = pb_cluster_get_next_id_reply();
     enum atl_code code = config_next_id(config_store_tree(config->store), params->vmid, &reply.vmid, err);
     if (code == ATL_E_EXISTS) /* this endpoint reports it as a parameter error (400) */
         code =

@@ -92,8 +92,8 @@ void config_handle_edit(struct config_service *config, struct atl_request *reque
         config_answer_file(config, request, edit->path);
         return;
     }
-    Atoll__Store__V1__File file = pb_store_file();
-    Atoll__Store__V1__GetReply reply = pb_store_get_reply();
+    auto file = pb_store_file();
+    auto reply = pb_store_get_reply();
     file.path = edit->path;
     pb_store_file_set_absent(&file, true);
     reply.file = &file;
@@ -158,7 +158,7 @@ enum atl_code config_handle_put(struct config_service *config, struct atl_reques
         store_file(config, request, put, content);
         return ATL_OK;
     }
-    Atoll__Store__V1__TxnReply reply = pb_store_txn_reply();
+    auto reply = pb_store_txn_reply();
     reply.revision = atl_revision_new_message(arena, config_store_revision(config->store));
     return atl_request_reply(request, &reply.base);
 }

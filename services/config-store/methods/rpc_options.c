@@ -95,7 +95,7 @@ static void handle_get(struct config_service *config, struct atl_request *reques
     if (!config_get_subject(config, request, &subject))
         return;
     const char *text = config_text_ahead(config, DATACENTER, &size);
-    Atoll__Cluster__V1__GetOptionsReply reply = pb_cluster_get_options_reply();
+    auto reply = pb_cluster_get_options_reply();
     reply.options = config_datacenter_read(text, size, arena);
     if (atl_subject_may(&subject, "/", atl_priv_from_text("Sys.Audit"), 0)) {
         warn_about_file(request, text, size);
@@ -123,7 +123,7 @@ static void handle_get_login(struct config_service *config, struct atl_request *
     const char *text = config_text_ahead(config, DATACENTER, &size);
     const Atoll__Cluster__V1__Datacenter *options =
         config_datacenter_read(text, size, atl_request_arena(request));
-    Atoll__Cluster__V1__LoginOptions reply = pb_cluster_login_options();
+    auto reply = pb_cluster_login_options();
     reply.consent_text = options->consent_text;
     reply.language = options->language;
     atl_request_reply(request, &reply.base);

@@ -34,7 +34,7 @@ enum { PAGE_BYTES_MAX = 4 << 20, PAGE_FILES_MAX = 4096, PREFIXES_MAX = 32 };
 static Atoll__Store__V1__File *new_file(struct atl_arena *arena, const struct config_file *file,
                                         uint64_t epoch, bool content)
 {
-    Atoll__Store__V1__File *message = pb_store_file_new(arena);
+    auto message = pb_store_file_new(arena);
     message->path = file->path;
     message->revision = config_new_revision(arena, epoch, file->number);
     if (content) /* borrowed: the reply is packed before the tree can change */
@@ -52,7 +52,7 @@ void config_answer_file(struct config_service *config, struct atl_request *reque
     }
     struct config_store_health health;
     config_store_health(config->store, &health);
-    Atoll__Store__V1__GetReply reply = pb_store_get_reply();
+    auto reply = pb_store_get_reply();
     reply.file = new_file(atl_request_arena(request), file, tree->epoch, true);
     reply.has_age_ms = health.age_ms != 0;
     reply.age_ms = health.age_ms;
@@ -113,7 +113,7 @@ static enum atl_code handle_list(struct config_service *config, struct atl_reque
     const struct config_tree *tree = config_store_tree(config->store);
     struct atl_arena *arena = atl_request_arena(request);
     struct config_store_health health;
-    Atoll__Store__V1__ListReply reply = pb_store_list_reply();
+    auto reply = pb_store_list_reply();
     config_store_health(config->store, &health);
     reply.has_age_ms = health.age_ms != 0;
     reply.age_ms = health.age_ms;
@@ -518,7 +518,7 @@ static void answer_txn(const struct config_store_result *result, void *user)
         atl_request_fail(write_op->request, &result->error, NULL);
         return;
     }
-    Atoll__Store__V1__TxnReply reply = pb_store_txn_reply();
+    auto reply = pb_store_txn_reply();
     reply.revision =
         config_new_revision(atl_request_arena(write_op->request),
                             config_store_revision(write_op->config->store).epoch, result->number);
@@ -584,7 +584,7 @@ static void handle_txn(struct config_service *config, struct atl_request *reques
 static enum atl_code handle_next_id(struct config_service *config, struct atl_request *request,
                                     const Atoll__Store__V1__NextIdRequest *params, struct atl_error *err)
 {
-    Atoll__Store__V1__NextIdReply reply = pb_store_next_id_reply();
+    auto reply = pb_store_next_id_reply();
     ATL_TRY(config_next_id(config_store_tree(config->store), params->has_vmid ? params->vmid : 0, &reply.vmid,
                            err));
     return atl_request_reply(request, &reply.base);

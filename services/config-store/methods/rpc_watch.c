@@ -56,7 +56,7 @@ static bool is_watched(const struct watcher *watcher, const char *path)
 static void answer_watch(const struct config_service *config, struct atl_request *request, uint64_t number,
                          Atoll__Store__V1__File **files, size_t count, bool resync)
 {
-    Atoll__Store__V1__WatchReply reply = pb_store_watch_reply();
+    auto reply = pb_store_watch_reply();
     reply.revision =
         config_new_revision(atl_request_arena(request), config_store_revision(config->store).epoch, number);
     reply.file = files;
@@ -104,7 +104,7 @@ static size_t collect_changed_paths(const struct watcher *watcher, const struct 
 static Atoll__Store__V1__File *build_file(struct atl_arena *arena, const struct config_tree *tree,
                                           const char *path)
 {
-    Atoll__Store__V1__File *message = pb_store_file_new(arena);
+    auto message = pb_store_file_new(arena);
     message->path = atl_arena_strdup(arena, path);
     const struct config_file *file = config_tree_get(tree, path);
     if (file == NULL) {

@@ -45,7 +45,7 @@ static void unlink_op(const struct read_op *op)
 static void reply_graph(const struct read_op *op, const struct atl_process_end *end)
 {
     ATL_BUF_AT_EXIT struct atl_buf image = {0};
-    Atoll__Metrics__V1__GraphReply reply = pb_metrics_graph_reply();
+    auto reply = pb_metrics_graph_reply();
     config_history_write_image(end->output, end->output_size, &image);
     reply.image = image.data;
     reply.filename = atl_arena_format(atl_request_arena(op->request), "%s.png", op->name);

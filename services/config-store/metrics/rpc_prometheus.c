@@ -89,7 +89,7 @@ static void answer_scrape(struct config_scrape_op *op)
                       "the figures exceed 15 MiB; ask for one node at a time with 'only-node'");
         return;
     }
-    Atoll__Metrics__V1__GetPrometheusReply reply = pb_metrics_get_prometheus_reply();
+    auto reply = pb_metrics_get_prometheus_reply();
     pb_metrics_get_prometheus_reply_set_text(&reply, text.length > 0 ? text.data : "");
     atl_request_reply(op->request, &reply.base);
 }

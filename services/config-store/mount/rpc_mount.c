@@ -55,7 +55,7 @@ static void answer_catch_up(enum atl_code code, const struct atl_error *, void *
 {
     const struct catch_up_op *op = user;
     struct atl_arena *arena = atl_request_arena(op->request);
-    Atoll__Store__V1__CatchUpReply reply = pb_store_catch_up_reply();
+    auto reply = pb_store_catch_up_reply();
     reply.revision = atl_revision_new_message(arena, find_last_visible_change(op->config->store, op->from));
     pb_store_catch_up_reply_set_writable(&reply, code == ATL_OK);
     reply.node = atl_pb_borrow(list_members(op->config, arena));
@@ -110,7 +110,7 @@ static void handle_status_file(struct config_service *config, struct atl_request
                                        .now_s = atl_clock_wall_seconds()};
     add_membership(config_cluster_membership(config->cluster), atl_request_arena(request), &state);
     config_status_file_write(&state, params->name, &text);
-    Atoll__Store__V1__StatusFileReply reply = pb_store_status_file_reply();
+    auto reply = pb_store_status_file_reply();
     reply.content = (ProtobufCBinaryData){.data = (uint8_t *)text.data, .len = text.length};
     atl_request_reply(request, &reply.base);
 }

@@ -27,7 +27,7 @@ static enum atl_code prove_identity(struct config_service *config, struct atl_re
             atl_list_add(&fingerprints, nodes[i]->fingerprint, arena);
 
     const struct config_file *key = config_tree_get(config_store_tree(config->store), ATL_SITE_KEY_FILE);
-    Atoll__Site__V1__Proof proof = pb_site_proof();
+    auto proof = pb_site_proof();
     proof.fingerprints = atl_list_to_text(&fingerprints, arena);
     proof.signature =
         key != NULL ? atl_site_proof_sign((const char *)key->bytes, in->nonce, proof.fingerprints, arena)

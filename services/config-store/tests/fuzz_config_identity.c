@@ -39,7 +39,7 @@ static void try_openid(char *text, const struct atl_objects *realms)
     struct atl_arena *arena = realms->arena;
     const struct config_signer signer = {.key = key, .now = 1, .arena = arena};
     struct config_openid login = {.realm = "sso", .nonce = "n", .now = 1, .arena = arena};
-    Atoll__Access__V1__HelperReply reply = pb_access_helper_reply();
+    auto reply = pb_access_helper_reply();
     struct config_openid_account account;
     struct atl_acl *acl = atl_acl_parse("", 0, arena, NULL);
     atl_assert(!config_openid_resume(&signer, text, "https://a", &login));
@@ -57,13 +57,13 @@ static void try_openid(char *text, const struct atl_objects *realms)
 static void try_directory(char *text, const struct atl_objects *realms)
 {
     struct atl_arena *arena = realms->arena;
-    Atoll__Access__V1__Listing listing = pb_access_listing();
-    Atoll__Access__V1__SyncOptions options = pb_access_sync_options();
+    auto listing = pb_access_listing();
+    auto options = pb_access_sync_options();
     pb_access_sync_options_set_scope(&options, "both");
     pb_access_sync_options_set_remove_vanished(&options, "acl;entry");
     for (char *name = strsep(&text, "|"); name != NULL && listing.n_user < 16; name = strsep(&text, "|")) {
-        Atoll__Access__V1__ListedUser *user = pb_access_listed_user_new(arena);
-        Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(arena);
+        auto user = pb_access_listed_user_new(arena);
+        auto group = pb_access_listed_group_new(arena);
         user->name = group->name = name;
         user->comment = user->email = text != NULL ? atl_arena_strdup(arena, text) : NULL;
         pb_access_listed_group_add_member(group, arena, NULL, (uint8_t)name[0] % 16);
@@ -80,7 +80,7 @@ static void try_factors(char *text, char *encoded, struct atl_arena *arena)
 {
     const struct config_ceremony ceremony = {.relying_party = "a.test", .challenge = "AA", .arena = arena};
     Atoll__Access__V1__StoredFactors *factors = config_factors_read(text, strlen(text), arena);
-    Atoll__Access__V1__HelperRequest request = pb_access_helper_request();
+    auto request = pb_access_helper_request();
     const struct config_auth_job job = {
         .request = &request, .reply = pb_access_helper_reply_new(arena), .arena = arena};
     const char *wrapped = atl_arena_format(arena, "{\"response\":{\"clientDataJSON\":\"%s\"}}", encoded);

@@ -74,8 +74,8 @@ static void apply_push(Atoll__Store__V1__PushRequest *push)
 
 static void push_guest(const char *state, uint64_t mem)
 {
-    Atoll__Store__V1__PushRequest push = pb_store_push_request();
-    Atoll__Store__V1__GuestStatus guest = pb_store_guest_status();
+    auto push = pb_store_push_request();
+    auto guest = pb_store_guest_status();
     guest.vmid = 100;
     pb_store_guest_status_set_type(&guest, "qemu");
     pb_store_guest_status_set_status(&guest, state);
@@ -141,11 +141,11 @@ static void a_user_without_privileges_sees_node_states_and_own_tasks(void **)
 {
     static const char *const upids[] = {"UPID:n1:1:1:1:qmstart:100:ann@pve:",
                                         "UPID:n1:2:2:2:qmstart:101:bob@pve!ci:"};
-    Atoll__Store__V1__PushRequest push = pb_store_push_request();
+    auto push = pb_store_push_request();
     push.node_status = pb_store_node_status_new(&arena);
     pb_store_node_status_set_maxmem(push.node_status, 9);
     for (size_t i = 0; i < ATL_COUNT(upids); i++) {
-        Atoll__Store__V1__TaskStatus *task = pb_store_task_status_new(&arena);
+        auto task = pb_store_task_status_new(&arena);
         pb_store_task_status_set_upid(task, upids[i]);
         pb_store_push_request_add_task(&push, &arena, NULL, task);
     }
@@ -174,7 +174,7 @@ static void files_give_their_path_but_never_their_content(void **)
 
 static void an_ha_record_is_an_event_when_it_changes(void **)
 {
-    Atoll__Ha__V1__ResourceRecord record = pb_ha_resource_record();
+    auto record = pb_ha_resource_record();
     uint8_t packed[64];
     pb_ha_resource_record_set_state(&record, "started");
     pb_ha_resource_record_set_node(&record, "n1");

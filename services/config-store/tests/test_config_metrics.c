@@ -19,7 +19,7 @@ static uint64_t sequence;
 
 static Atoll__Store__V1__PushRequest new_push(void)
 {
-    Atoll__Store__V1__PushRequest push = pb_store_push_request();
+    auto push = pb_store_push_request();
     pb_store_push_request_set_node(&push, "n1");
     pb_store_push_request_set_full(&push, sequence == 0);
     push.epoch = 1;
@@ -30,7 +30,7 @@ static Atoll__Store__V1__PushRequest new_push(void)
 static void push_guest(const char *state, double cpu)
 {
     Atoll__Store__V1__PushRequest push = new_push();
-    Atoll__Store__V1__GuestStatus guest = pb_store_guest_status();
+    auto guest = pb_store_guest_status();
     guest.vmid = 100;
     pb_store_guest_status_set_type(&guest, "qemu");
     pb_store_guest_status_set_status(&guest, state);
@@ -118,15 +118,15 @@ static void health_tells_the_age_and_result_of_enabled_jobs(void **)
 {
     struct config_tree tree;
     config_tree_init(&tree, 1);
-    Atoll__Backup__V1__NodeRun run = pb_backup_node_run();
+    auto run = pb_backup_node_run();
     pb_backup_node_run_set_node(&run, "n1");
     pb_backup_node_run_set_result(&run, "missed");
     pb_backup_node_run_set_endtime(&run, 940);
-    Atoll__Backup__V1__JobState job = pb_backup_job_state();
+    auto job = pb_backup_job_state();
     pb_backup_job_state_set_schedule(&job, "daily");
     pb_backup_job_state_set_planner(&job, "n1");
     pb_backup_job_state_add_run(&job, &arena, NULL, &run);
-    Atoll__Replication__V1__JobState copy = pb_replication_job_state();
+    auto copy = pb_replication_job_state();
     pb_replication_job_state_set_target(&copy, "n2");
     pb_replication_job_state_set_last_sync(&copy, 100);
     pb_replication_job_state_set_fail_count(&copy, 2);
@@ -222,7 +222,7 @@ static void recent_samples_are_bounded_and_filtered(void **)
     assert_int_equal(recent.count, 1);
     const struct config_export source = {
         .status = status, .recent = &recent, .local_node = "n2", .now = 2000};
-    Atoll__Metrics__V1__ExportRequest request = pb_metrics_export_request();
+    auto request = pb_metrics_export_request();
     size_t current = config_export_build(&source, &request, &arena)->n_data;
     assert_true(current > 0);
     pb_metrics_export_request_set_history(&request, true);
@@ -238,7 +238,7 @@ static void recent_samples_are_bounded_and_filtered(void **)
 static void the_log_shows_start_and_end_of_the_owners_tasks(void **)
 {
     Atoll__Store__V1__PushRequest push = new_push();
-    Atoll__Store__V1__TaskStatus task = pb_store_task_status();
+    auto task = pb_store_task_status();
     pb_store_task_status_set_upid(&task, "UPID:n1:00000001:00000002:00000010:qmstart:100:ann@pve:");
     pb_store_task_status_set_endtime(&task, 16);
     pb_store_task_status_set_status(&task, "no memory");

@@ -30,7 +30,7 @@ static void a_rule_becomes_a_seat_only_on_the_guest_of_the_member(void **)
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-        Atoll__Fleet__V1__Record *record = pb_fleet_record_new(&arena);
+        auto record = pb_fleet_record_new(&arena);
         pb_fleet_record_set_mark(record, "0123abcd");
         pb_fleet_record_set_name(record, "office-1");
         pb_fleet_record_set_user(record, "ann@pve");

@@ -29,7 +29,7 @@ static const char *user_for(const char *setting, const char *claims, const char 
     const char *text = atl_arena_format(&arena, REALM "\t%s\n", setting);
     const struct atl_objects realms = config_realms_read(text, strlen(text), &arena, NULL);
     const struct config_openid login = {.realm = "sso", .nonce = "N", .now = 1000, .arena = &arena};
-    Atoll__Access__V1__HelperReply reply = pb_access_helper_reply();
+    auto reply = pb_access_helper_reply();
     reply.claims = atl_arena_format(&arena, "{" CLAIMS "%s}", claims);
     pb_access_helper_reply_set_userinfo(&reply, userinfo);
     return config_openid_read_account(&login, config_realms_find(&realms, "sso")->settings->server, &reply,

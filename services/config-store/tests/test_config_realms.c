@@ -142,9 +142,9 @@ static bool keeps_departed_user(const char *text, uint32_t format, bool is_parti
 {
     static const char users[] = "user:ann@corp:1:0:\nuser:bob@corp:1:0:\nuser:ann@pve:1:0:\n";
     struct atl_acl *acl = atl_acl_parse(users, sizeof users - 1, &arena, NULL);
-    Atoll__Access__V1__Listing listing = pb_access_listing();
-    Atoll__Access__V1__ListedUser *bob = pb_access_listed_user_new(&arena);
-    Atoll__Access__V1__SyncOptions options = pb_access_sync_options();
+    auto listing = pb_access_listing();
+    auto bob = pb_access_listed_user_new(&arena);
+    auto options = pb_access_sync_options();
     pb_access_listed_user_set_name(bob, "bob");
     pb_access_listing_add_user(&listing, &arena, NULL, bob);
     pb_access_listing_set_referred(&listing, is_partial);
@@ -225,7 +225,7 @@ static void nested_groups_may_form_a_cycle(void **)
     static const size_t expected[] = {3, 2, 2, 1};
     struct config_nesting nesting = {.arena = &arena};
     for (uint32_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(&arena);
+        auto group = pb_access_listed_group_new(&arena);
         pb_access_listed_group_add_member(group, &arena, NULL, i);
         pb_access_listed_group_add_member(group, &arena, NULL, i);
         config_nesting_add_group(&nesting, names[i], group);
@@ -236,7 +236,7 @@ static void nested_groups_may_form_a_cycle(void **)
     config_nesting_add_pair(&nesting, "ring-a", "ring-b");
     config_nesting_finish(&nesting, ATL_COUNT(names));
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Access__V1__ListedGroup group = pb_access_listed_group();
+        auto group = pb_access_listed_group();
         config_nesting_resolve(&nesting, names[i], &group);
         assert_int_equal(group.n_member, expected[i]);
     }

@@ -32,7 +32,7 @@ static enum atl_code put(struct atl_bus *bus, const char *path, const char *text
 static enum atl_code pass(const struct atl_rpc *rpc, const ProtobufCMessage *input, const char *user,
                           const struct atl_call_options *options)
 {
-    Atoll__Store__V1__WorkerCall call = pb_store_worker_call();
+    auto call = pb_store_worker_call();
     const void *answer = NULL;
     call.input = atl_pack(input, &f.arena);
     pb_store_worker_call_set_method(&call, rpc->name);
@@ -51,7 +51,7 @@ static enum atl_code list_users(const char *user, const struct atl_call_options 
 
 static enum atl_code change_right_as_root(const char *path, const char *role, bool deletes)
 {
-    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    auto request = pb_access_update_acl_request();
     pb_access_update_acl_request_set_path(&request, path);
     pb_access_update_acl_request_set_users(&request, "bob@pve");
     pb_access_update_acl_request_set_roles(&request, role);

@@ -44,7 +44,7 @@ static void answer_lock(struct config_service *config, struct atl_request *reque
                         uint64_t number)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Store__V1__LockReply reply = pb_store_lock_reply();
+    auto reply = pb_store_lock_reply();
     reply.revision = config_new_revision(arena, config_store_revision(config->store).epoch, number);
     reply.path = atl_arena_strdup(arena, path);
     atl_request_reply(request, &reply.base);
@@ -268,7 +268,7 @@ static bool is_lock_changed(const struct config_store_result *result, void *user
 
 static void answer_unlock(struct atl_request *request)
 {
-    Atoll__Store__V1__UnlockReply unlocked = pb_store_unlock_reply();
+    auto unlocked = pb_store_unlock_reply();
     atl_request_reply(request, &unlocked.base);
 }
 

@@ -180,7 +180,7 @@ static const char *source_of(const struct config_service *config, const struct a
 static enum atl_code handle_push(struct config_service *config, struct atl_request *request,
                                  const Atoll__Store__V1__PushRequest *push, struct atl_error *err)
 {
-    Atoll__Store__V1__PushReply reply = pb_store_push_reply();
+    auto reply = pb_store_push_reply();
     const struct atl_principal *principal = atl_request_principal(request);
     const char *source = source_of(config, principal, push);
     if (source == NULL)

@@ -16,7 +16,7 @@ static void on_passed_reply(const struct atl_reply *reply, void *user)
         (void)atl_fail(&error, reply->code, NULL, "%s: %s", reply->errors->items[0].field,
                        reply->errors->items[0].text);
 
-    Atoll__Bus__V1__OneshotAnswer answer = pb_bus_oneshot_answer();
+    auto answer = pb_bus_oneshot_answer();
     pb_bus_oneshot_answer_set_code(&answer, reply->code);
     if (reply->code == ATL_OK) {
         pb_bus_oneshot_answer_set_output(&answer, reply->packed, reply->packed_size);

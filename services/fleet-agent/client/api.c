@@ -111,12 +111,12 @@ void fleet_guest_set_status(struct fleet_guest *guest, const char *status, const
 /* Sets the node and the type of the guest. Errors: ATL_E_ABSENT no guest has the id. */
 static enum atl_code locate_guest(const struct atl_client *root, struct fleet_guest *guest)
 {
-    Atoll__Cluster__V1__GetNextIdRequest id = pb_cluster_get_next_id_request();
+    auto id = pb_cluster_get_next_id_request();
     pb_cluster_get_next_id_request_set_vmid(&id, guest->vmid);
     if (guest->vmid == 0 || ATL_CALL(root, cluster_v1_Cluster_GetNextId, &id, NULL, NULL) == ATL_OK)
         return ATL_E_ABSENT;
 
-    Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
+    auto request = pb_cluster_list_resources_request();
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     pb_cluster_list_resources_request_set_type(&request, "vm");
     if (ATL_CALL(root, cluster_v1_Cluster_ListResources, &request, &guests, NULL) != ATL_OK)
@@ -180,7 +180,7 @@ void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Recor
 
 enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *guest, struct atl_error *err)
 {
-    Atoll__Qemu__V1__AgentPingRequest request = pb_qemu_agent_ping_request();
+    auto request = pb_qemu_agent_ping_request();
     pb_qemu_agent_ping_request_set_node(&request, guest->node);
     pb_qemu_agent_ping_request_set_vmid(&request, guest->vmid);
     return ATL_CALL(fleet_client(api), qemu_v1_Qemu_AgentPing, &request, NULL, err);
@@ -190,7 +190,7 @@ enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *g
                                const char *const command[3], const char *input, int64_t *ret_pid,
                                struct atl_error *err)
 {
-    Atoll__Qemu__V1__AgentExecRequest request = pb_qemu_agent_exec_request();
+    auto request = pb_qemu_agent_exec_request();
     const Atoll__Qemu__V1__AgentExecReply *process = NULL;
     pb_qemu_agent_exec_request_set_node(&request, guest->node);
     pb_qemu_agent_exec_request_set_vmid(&request, guest->vmid);
@@ -205,7 +205,7 @@ enum atl_code fleet_agent_read_process(struct fleet_api api, const struct fleet_
                                        const Atoll__Qemu__V1__AgentExecStatusReply **ret_process,
                                        struct atl_error *err)
 {
-    Atoll__Qemu__V1__AgentExecStatusRequest request = pb_qemu_agent_exec_status_request();
+    auto request = pb_qemu_agent_exec_status_request();
     pb_qemu_agent_exec_status_request_set_node(&request, guest->node);
     pb_qemu_agent_exec_status_request_set_vmid(&request, guest->vmid);
     pb_qemu_agent_exec_status_request_set_pid(&request, pid);

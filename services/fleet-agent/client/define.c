@@ -103,7 +103,7 @@ static enum atl_code check_image(struct definition *new, struct atl_error *err)
         !atl_text_is(settings->type, "kubernetes"))
         atl_oneshot_warn(new->inventory->call,
                          "a cloud image has no password; give sshkeys to log in to the members");
-    Atoll__Guest__V1__PreviewRequest request = pb_guest_preview_request();
+    auto request = pb_guest_preview_request();
     pb_guest_preview_request_set_node(&request, new->fleet.nodes.items[0].name);
     request.image = settings->image;
     request.storage = settings->blueprint->storage;
@@ -183,7 +183,7 @@ static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
     if (bridge == NULL)
         return ATL_OK;
     for (size_t i = 0; i < new->fleet.nodes.count; i++) {
-        Atoll__Network__V1__ListRequest request = pb_network_list_request();
+        auto request = pb_network_list_request();
         const Atoll__Network__V1__ListReply *bridges = NULL;
         pb_network_list_request_set_node(&request, new->fleet.nodes.items[i].name);
         pb_network_list_request_set_type(&request, "any_bridge");

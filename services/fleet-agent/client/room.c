@@ -57,7 +57,7 @@ enum atl_code fleet_check_room(const struct fleet_inventory *inventory, const st
     const Atoll__Fleet__V1__Blueprint *blueprint = fleet->settings->blueprint;
     if (blueprint->pool == NULL)
         return ATL_OK;
-    Atoll__Pool__V1__ListPoolsRequest request = pb_pool_list_pools_request();
+    auto request = pb_pool_list_pools_request();
     const Atoll__Pool__V1__ListPoolsReply *pools = NULL;
     pb_pool_list_pools_request_set_poolid(&request, blueprint->pool);
     ATL_TRY(ATL_CALL(fleet_root(inventory->call), pool_v1_Pools_ListPools, &request, &pools, err));

@@ -56,7 +56,7 @@ struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base)
     if (number == 0)
         return NULL;
 
-    Atoll__Fleet__V1__Record *record = pb_fleet_record_new(fleet->arena);
+    auto record = pb_fleet_record_new(fleet->arena);
     record->number = number;
     record->name = name_member(fleet, number);
     record->mark = atl_arena_format(fleet->arena, "%016" PRIx64 "%04" PRIu32, fleet->seed, number);

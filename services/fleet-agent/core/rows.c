@@ -35,7 +35,7 @@ const char *fleet_member_status(const struct fleet_member *member)
 Atoll__Fleet__V1__MemberRow *fleet_member_row(const struct fleet_member *member, struct atl_arena *arena)
 {
     const Atoll__Fleet__V1__Record *record = member->record;
-    Atoll__Fleet__V1__MemberRow *row = pb_fleet_member_row_new(arena);
+    auto row = pb_fleet_member_row_new(arena);
     pb_fleet_member_row_set_status(row, fleet_member_status(member));
     row->name = record->name;
     row->version = record->version;
@@ -111,7 +111,7 @@ static const char *describe_fleet(const struct fleet *fleet, const struct tally 
 Atoll__Fleet__V1__FleetRow *fleet_row(const struct fleet *fleet)
 {
     const struct tally tally = take_tally(fleet);
-    Atoll__Fleet__V1__FleetRow *row = pb_fleet_fleet_row_new(fleet->arena);
+    auto row = pb_fleet_fleet_row_new(fleet->arena);
     row->settings = atl_repack(&fleet->settings->base, &atl_msg_fleet_v1_Fleet, fleet->arena);
     pb_fleet_fleet_row_set_status(row, describe_fleet(fleet, &tally));
     row->wanted = tally.goal;

@@ -70,7 +70,7 @@ static const char *describe_desktop(const struct fleet *fleet, const struct flee
 static Atoll__Desktop__V1__Card *make_card(const struct fleet *fleet, const struct fleet_member *member)
 {
     const Atoll__Fleet__V1__Fleet *settings = fleet->settings;
-    Atoll__Desktop__V1__Card *card = pb_desktop_card_new(fleet->arena);
+    auto card = pb_desktop_card_new(fleet->arena);
     card->fleet = settings->fleet;
     card->display_name = settings->policy->display_name;
     card->comment = settings->policy->comment;
@@ -101,7 +101,7 @@ static bool manages_pool(struct fleet_inventory *inventory)
 static enum atl_code list_cards(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct fleet_inventory inventory = {.call = call};
-    Atoll__Desktop__V1__CardList *list = pb_desktop_card_list_new(call->arena);
+    auto list = pb_desktop_card_list_new(call->arena);
     ATL_TRY(fleet_inventory_read_settings(&inventory, err));
     if (inventory.fleets.count > 0) /* the page asks for every user */
         ATL_TRY(fleet_inventory_read(&inventory, err));
@@ -163,7 +163,7 @@ static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err
 {
     struct atl_oneshot *call = seat->inventory.call;
     const struct fleet_guest *guest = &seat->member->guest;
-    Atoll__Task__V1__ListRequest request = pb_task_list_request();
+    auto request = pb_task_list_request();
     const Atoll__Task__V1__ListReply *tasks = NULL;
     pb_task_list_request_set_node(&request, guest->node);
     pb_task_list_request_set_vmid(&request, guest->vmid);
@@ -296,7 +296,7 @@ static enum atl_code get_rdp_file(struct atl_oneshot *call, const Atoll__Fleet__
 
     const Atoll__Cluster__V1__ResourcesRow *row =
         atl_map_get(&seat.inventory.rows, fleet_format_integer(call, seat.member->record->vmid));
-    Atoll__Desktop__V1__RdpFile *file = pb_desktop_rdp_file_new(call->arena);
+    auto file = pb_desktop_rdp_file_new(call->arena);
     file->text = fleet_rdp_file(row->ip, seat.user, call->arena);
     if (file->text == NULL)
         return atl_fail(

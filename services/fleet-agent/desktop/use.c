@@ -11,7 +11,7 @@
 static enum atl_code hibernate_vm(struct fleet_api actor, const struct fleet_guest *guest,
                                   struct atl_error *err)
 {
-    Atoll__Qemu__V1__SuspendRequest request = pb_qemu_suspend_request();
+    auto request = pb_qemu_suspend_request();
     pb_qemu_suspend_request_set_node(&request, guest->node);
     pb_qemu_suspend_request_set_vmid(&request, guest->vmid);
     pb_qemu_suspend_request_set_todisk(&request, true);

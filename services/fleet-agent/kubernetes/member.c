@@ -49,7 +49,7 @@ static enum atl_code configure_node(struct fleet_job *job, struct atl_error *err
     const struct atl_client *owner = fleet_client(job->owner);
     const struct atl_guest_ref guest = fleet_guest_ref(&job->member.guest);
     ATL_TRY(atl_guest_read_config(owner, guest, &job->config, err));
-    Atoll__Qemu__V1__Net net = pb_qemu_net();
+    auto net = pb_qemu_net();
     if (job->config.settings.vm_net0 != NULL)
         net = *job->config.settings.vm_net0;
     const struct atl_guest_settings settings = {

@@ -22,7 +22,7 @@ struct subnet {
 
 static enum atl_code read_zone(const struct atl_client *root, struct subnet *subnet, struct atl_error *err)
 {
-    Atoll__Sdn__V1__GetZoneRequest request = pb_sdn_get_zone_request();
+    auto request = pb_sdn_get_zone_request();
     const Atoll__Sdn__V1__ZoneRow *zone = NULL;
     pb_sdn_get_zone_request_set_zone(&request, subnet->zone);
     pb_sdn_get_zone_request_set_running(&request, true);
@@ -30,7 +30,7 @@ static enum atl_code read_zone(const struct atl_client *root, struct subnet *sub
     subnet->has_dhcp = zone->settings != NULL && zone->settings->dhcp != NULL;
 
     const char *name = zone->settings != NULL ? zone->settings->ipam : NULL;
-    Atoll__Sdn__V1__GetIpamRequest ipam = pb_sdn_get_ipam_request();
+    auto ipam = pb_sdn_get_ipam_request();
     pb_sdn_get_ipam_request_set_ipam(&ipam, name != NULL && name[0] != '\0' ? name : "pve");
     return ATL_CALL(root, sdn_v1_Ipams_Status, &ipam, &subnet->addresses, err);
 }
@@ -38,7 +38,7 @@ static enum atl_code read_zone(const struct atl_client *root, struct subnet *sub
 static enum atl_code read_subnet(const struct fleet_kube *kube, struct subnet *subnet, struct atl_error *err)
 {
     const struct atl_client *root = fleet_root(kube->call);
-    Atoll__Sdn__V1__ListVnetsRequest request = pb_sdn_list_vnets_request();
+    auto request = pb_sdn_list_vnets_request();
     const Atoll__Sdn__V1__SubnetList *subnets = NULL;
     pb_sdn_list_vnets_request_set_running(&request, true);
     ATL_TRY(ATL_CALL(root, sdn_v1_Subnets_ListAll, &request, &subnets, err));
@@ -86,7 +86,7 @@ static const Atoll__Sdn__V1__AddressRow *find_address_of_guest(const struct subn
 static enum atl_code change_address(const struct fleet_kube *kube, const struct subnet *subnet,
                                     const struct atl_rpc *rpc, struct atl_error *err)
 {
-    Atoll__Sdn__V1__AddressRequest request = pb_sdn_address_request();
+    auto request = pb_sdn_address_request();
     request.vnet = kube->cluster->network;
     request.ip = kube->cluster->address;
     pb_sdn_address_request_set_zone(&request, subnet->zone);
@@ -106,7 +106,7 @@ enum atl_code fleet_kube_choose_network(struct fleet_kube *kube, struct atl_erro
         return code;
 
     ATL_TRY(fleet_kube_check_ranges(kube->cluster, DEFAULT_SUBNET, err));
-    Atoll__Sdn__V1__CreateNetworkRequest request = pb_sdn_create_network_request();
+    auto request = pb_sdn_create_network_request();
     pb_sdn_create_network_request_set_name(&request, DEFAULT_NETWORK);
     pb_sdn_create_network_request_set_cidr(&request, DEFAULT_SUBNET);
     if (atl_client_start_task(fleet_client(kube->owner), ATL_REQUEST(sdn_v1_Sdn_CreateNetwork, &request),

@@ -49,7 +49,7 @@ static enum atl_code add_fleet(struct fleet_kube *kube, const char *group,
 static enum atl_code add_first_fleets(struct fleet_kube *kube, const Atoll__Kubernetes__V1__CreateRequest *in,
                                       struct atl_txn *txn, struct atl_error *err)
 {
-    Atoll__Fleet__V1__CreateRequest request = pb_fleet_create_request();
+    auto request = pb_fleet_create_request();
     request.blueprint = pb_fleet_blueprint_new(kube->call->arena);
     request.blueprint->storage = in->storage;
     request.blueprint->pool = in->pool;
@@ -156,7 +156,7 @@ static enum atl_code scale_workers(struct fleet_kube *kube, const Atoll__Kuberne
 
     const Atoll__Fleet__V1__Fleet *control = kube->fleets[0].settings;
     Atoll__Fleet__V1__Blueprint blueprint = *control->blueprint;
-    Atoll__Fleet__V1__CreateRequest request = pb_fleet_create_request();
+    auto request = pb_fleet_create_request();
     ATL_TRY(fleet_require_owner(&kube->inventory, control, err));
     pb_fleet_blueprint_set_cores(&blueprint, in->cores ?: CORES);
     pb_fleet_blueprint_set_memory(&blueprint, in->memory ?: MEMORY_MIB);

@@ -20,7 +20,7 @@ static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *ku
     struct atl_arena *arena = kube->call->arena;
     const Atoll__Fleet__V1__MemberRow *guest = fleet_member_row(member, arena);
     const Atoll__Kubernetes__V1__NodeHealth *health = fleet_kube_health_of(kube, member);
-    Atoll__Kubernetes__V1__NodeRow *row = pb_kubernetes_node_row_new(arena);
+    auto row = pb_kubernetes_node_row_new(arena);
     const Atoll__Task__V1__GetStatusReply *task = NULL;
     pb_kubernetes_node_row_set_role(row, fleet_kube_is_control(kube, member) ? "control" : "worker");
     pb_kubernetes_node_row_set_status(row, describe_node(kube, member));
@@ -83,7 +83,7 @@ static const char *judge_cluster(const struct fleet_kube *kube, Atoll__Kubernete
 static Atoll__Kubernetes__V1__ClusterRow *make_cluster_row(const struct fleet_kube *kube)
 {
     struct atl_arena *arena = kube->call->arena;
-    Atoll__Kubernetes__V1__ClusterRow *row = pb_kubernetes_cluster_row_new(arena);
+    auto row = pb_kubernetes_cluster_row_new(arena);
     row->cluster = kube->cluster;
     for (size_t i = 0; i < kube->fleet_count; i++) {
         const char *group = atl_text_after(kube->fleets[i].settings->fleet, kube->cluster->name);
@@ -104,7 +104,7 @@ static Atoll__Kubernetes__V1__ClusterRow *make_cluster_row(const struct fleet_ku
 static enum atl_code list_clusters(struct atl_oneshot *call, const void *, struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
-    Atoll__Kubernetes__V1__ClusterList *list = pb_kubernetes_cluster_list_new(call->arena);
+    auto list = pb_kubernetes_cluster_list_new(call->arena);
     struct atl_error cause = {0};
     ATL_TRY(fleet_kube_read(&kube, err));
     for (size_t i = 0; i < kube.clusters.count; i++) {
@@ -142,7 +142,7 @@ static enum atl_code issue_kubeconfig(struct atl_oneshot *call,
                                       struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
-    Atoll__Kubernetes__V1__Kubeconfig *answer = pb_kubernetes_kubeconfig_new(call->arena);
+    auto answer = pb_kubernetes_kubeconfig_new(call->arena);
     const char *output = "";
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
     enum atl_code code =

@@ -20,7 +20,7 @@ enum atl_code fleet_kube_grant(const struct fleet_kube *kube, const char *folder
 {
     if (!has_token(kube))
         return ATL_OK;
-    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    auto request = pb_access_update_acl_request();
     request.path = atl_arena_format(kube->call->arena, "%s%s", folder, name);
     request.tokens = kube->cluster->token;
     pb_access_update_acl_request_set_roles(&request, VOLUMES_ROLE);
@@ -36,7 +36,7 @@ static void split_token(const struct fleet_kube *kube, char **ret_user, char **r
 static enum atl_code create_token(const struct fleet_kube *kube, const char **ret_secret,
                                   struct atl_error *err)
 {
-    Atoll__Access__V1__CreateTokenRequest request = pb_access_create_token_request();
+    auto request = pb_access_create_token_request();
     const Atoll__Access__V1__CreateTokenReply *reply = NULL;
     split_token(kube, &request.userid, &request.tokenid);
     pb_access_create_token_request_set_privsep(&request, true);
@@ -48,7 +48,7 @@ static enum atl_code create_token(const struct fleet_kube *kube, const char **re
 static enum atl_code renew_token(const struct fleet_kube *kube, const char **ret_secret,
                                  struct atl_error *err)
 {
-    Atoll__Access__V1__UpdateTokenRequest request = pb_access_update_token_request();
+    auto request = pb_access_update_token_request();
     const Atoll__Access__V1__UpdateTokenReply *reply = NULL;
     split_token(kube, &request.userid, &request.tokenid);
     pb_access_update_token_request_set_regenerate(&request, true);
@@ -61,7 +61,7 @@ enum atl_code fleet_kube_delete_token(const struct fleet_kube *kube, struct atl_
 {
     if (!has_token(kube))
         return ATL_OK;
-    Atoll__Access__V1__DeleteTokenRequest request = pb_access_delete_token_request();
+    auto request = pb_access_delete_token_request();
     split_token(kube, &request.userid, &request.tokenid);
     return ATL_CALL(fleet_client(kube->owner), access_v1_Access_DeleteToken, &request, NULL, err);
 }
@@ -73,7 +73,7 @@ static enum atl_code require_unused_storage(const struct fleet_kube *kube, const
         const Atoll__Cluster__V1__ResourcesRow *row = kube->inventory.resources->entry[i];
         if (!atl_text_is(row->storage, storage))
             continue;
-        Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+        auto request = pb_storage_list_content_request();
         const Atoll__Storage__V1__ListContentReply *volumes = NULL;
         request.node = row->node;
         request.storage = row->storage;
@@ -100,7 +100,7 @@ static enum atl_code check_volumes(struct atl_oneshot *call, const Atoll__Kubern
             return atl_fail(err, ATL_E_INVALID, "storage", "cluster '%s' already has the storage '%s'",
                             other->name, other->volumes);
     }
-    Atoll__Storage__V1__GetRequest request = pb_storage_get_request();
+    auto request = pb_storage_get_request();
     request.storage = in->storage;
     ATL_TRY(ATL_CALL(fleet_client(kube.owner), storage_v1_Storage_Get, &request, NULL, err));
     return require_unused_storage(&kube, in->storage, err);
@@ -108,11 +108,11 @@ static enum atl_code check_volumes(struct atl_oneshot *call, const Atoll__Kubern
 
 static enum atl_code ensure_role(const struct fleet_kube *kube, struct atl_error *err)
 {
-    Atoll__Access__V1__GetRoleRequest query = pb_access_get_role_request();
+    auto query = pb_access_get_role_request();
     pb_access_get_role_request_set_roleid(&query, VOLUMES_ROLE);
     if (ATL_CALL(fleet_client(kube->owner), access_v1_Access_GetRole, &query, NULL, NULL) == ATL_OK)
         return ATL_OK;
-    Atoll__Access__V1__CreateRoleRequest request = pb_access_create_role_request();
+    auto request = pb_access_create_role_request();
     pb_access_create_role_request_set_roleid(&request, VOLUMES_ROLE);
     pb_access_create_role_request_set_privs(&request, VOLUMES_PRIVILEGES);
     return ATL_CALL(fleet_client((struct fleet_api){kube->call, kube->inventory.caller}),

@@ -25,7 +25,7 @@ static Atoll__Kubernetes__V1__VersionList *parse_releases(const char *text, size
                                                           struct atl_arena *arena)
 {
     struct atl_objects objects = {.collection = &releases, .arena = arena};
-    Atoll__Kubernetes__V1__VersionList *list = pb_kubernetes_version_list_new(arena);
+    auto list = pb_kubernetes_version_list_new(arena);
     (void)atl_objects_read(&objects, text, size, NULL);
     for (size_t i = 0; i < objects.count; i++)
         if (is_whole_release(&objects.items[i]))

@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *line = fleet_kube_last_lines(text, 40, &arena);
     atl_assert(strlen(line) <= 40 && strpbrk(line, "\n\r\033") == NULL);
 
-    Atoll__Kubernetes__V1__Cluster cluster = pb_kubernetes_cluster();
+    auto cluster = pb_kubernetes_cluster();
     pb_kubernetes_cluster_set_name(&cluster, "lab");
     pb_kubernetes_cluster_set_address(&cluster, "10.0.0.254");
     atl_assert(strstr(fleet_kube_write_kubeconfig(&cluster, text, &arena) ?: "", "exec:") == NULL);

@@ -161,7 +161,7 @@ static void a_desktop_is_abandoned_only_when_its_seat_is_vacated(void **)
 static void the_healthy_time_begins_again_after_a_failed_check(void **)
 {
     const Atoll__Fleet__V1__Policy policy = pb_fleet_policy();
-    Atoll__Fleet__V1__Record record = pb_fleet_record();
+    auto record = pb_fleet_record();
     struct fleet_watch watch = {0};
     record.is_successor = true;
     for (int64_t now = 1; now <= 106; now++)

@@ -74,7 +74,7 @@ static void a_control_node_goes_only_if_the_others_are_a_quorum(void **)
 
 static void an_upgrade_goes_forward_by_at_most_one_minor_version(void **)
 {
-    Atoll__Kubernetes__V1__VersionList offered = pb_kubernetes_version_list();
+    auto offered = pb_kubernetes_version_list();
     static const char *const versions[] = {"1.35.0", "1.34.10", "1.33.4"};
     for (size_t i = 0; i < ATL_COUNT(versions); i++) {
         pb_kubernetes_version_list_add_entry(&offered, &arena, NULL, pb_kubernetes_version_new(&arena));
@@ -111,7 +111,7 @@ static void only_the_volumes_of_other_ids_are_foreign(void **)
 
 static Atoll__Kubernetes__V1__Version *make_release(const char *version, const char *end)
 {
-    Atoll__Kubernetes__V1__Version *release = pb_kubernetes_version_new(&arena);
+    auto release = pb_kubernetes_version_new(&arena);
     pb_kubernetes_version_set_version(release, version);
     pb_kubernetes_version_set_end_of_life(release, end);
     release->mirrors = pb_kubernetes_mirrors_new(&arena);

@@ -126,7 +126,7 @@ static struct option best_option(struct crm_round *round)
 
 static Atoll__Ha__V1__Move *build_move(const struct crm_round *round, const struct option *option)
 {
-    Atoll__Ha__V1__Move *move = pb_ha_move_new(round->arena);
+    auto move = pb_ha_move_new(round->arena);
     move->vmid = option->guest->view->vmid;
     move->from = option->guest->view->node;
     move->to = atl_arena_strdup(round->arena, round->node[option->target].name);

@@ -27,7 +27,7 @@ Atoll__Ha__V1__Decision *crm_decide(struct crm_round *round, const char *sid, co
                                     const char *what, const char *format, ...)
 {
     Atoll__Ha__V1__ManagerPlan *plan = round->plan;
-    Atoll__Ha__V1__Decision *decision = pb_ha_decision_new(round->arena);
+    auto decision = pb_ha_decision_new(round->arena);
     char text[512];
     va_list args;
     va_start(args, format);
@@ -66,7 +66,7 @@ static struct atl_ha_txn manager_txn(struct crm_round *round)
 static void write_heartbeat(struct crm_round *round, struct atl_ha_txn *txn)
 {
     const Atoll__Ha__V1__ManagerView *view = round->view;
-    Atoll__Ha__V1__Heartbeat heartbeat = pb_ha_heartbeat();
+    auto heartbeat = pb_ha_heartbeat();
     heartbeat.incarnation = view->incarnation;
     heartbeat.sequence = view->manager_heartbeat == NULL ? 1 : view->manager_heartbeat->sequence + 1;
     heartbeat.has_time = view->has_wall;
@@ -78,7 +78,7 @@ static void become_manager(struct crm_round *round, const char *why)
 {
     const Atoll__Ha__V1__ManagerView *view = round->view;
     struct atl_ha_txn txn = manager_txn(round);
-    Atoll__Ha__V1__Manager manager = pb_ha_manager();
+    auto manager = pb_ha_manager();
     manager.node = view->self;
     manager.incarnation = view->incarnation;
     manager.term = view->manager == NULL ? 1 : view->manager->term + 1;

@@ -89,7 +89,7 @@ void crm_effects(Atoll__Ha__V1__Rule *const *rules, size_t count, crm_where_fn *
         qsort(blocking.names, blocking.count, sizeof(char *), atl_compare_texts);
     reply->blocking_resources = atl_arena_array(arena, Atoll__Ha__V1__Blocking *, blocking.count + 1);
     for (size_t i = 0; i < blocking.count; i++) {
-        Atoll__Ha__V1__Blocking *one = pb_ha_blocking_new(arena);
+        auto one = pb_ha_blocking_new(arena);
         one->sid = blocking.names[i];
         one->cause = atl_arena_strdup(arena, "resource-affinity");
         reply->blocking_resources[reply->n_blocking_resources++] = one;

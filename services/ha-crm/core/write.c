@@ -116,7 +116,7 @@ static bool is_fenced(const struct crm_node *node)
 
 static void write_node_record(struct crm_round *round, struct atl_ha_txn *txn, const struct crm_node *node)
 {
-    Atoll__Ha__V1__NodeRecord record = pb_ha_node_record();
+    auto record = pb_ha_node_record();
     const char *path = path_of(round, ATL_HA_NODE, node->name);
     record.state = atl_arena_strdup(round->arena, node->state);
     record.has_maintenance = record.maintenance = node->maintenance;
@@ -200,7 +200,7 @@ static void write_node(struct batch *batch, const struct crm_node *node)
 static void write_arm(struct batch *batch)
 {
     struct crm_round *round = batch->round;
-    Atoll__Ha__V1__Arm arm = pb_ha_arm();
+    auto arm = pb_ha_arm();
     if (!round->arm_changed)
         return;
     arm.state = atl_arena_strdup(round->arena, round->arm);
@@ -214,7 +214,7 @@ static void write_moves(struct batch *batch)
 {
     struct crm_round *round = batch->round;
     const Atoll__Ha__V1__ManagerView *view = round->view;
-    Atoll__Ha__V1__Moves moves = pb_ha_moves();
+    auto moves = pb_ha_moves();
     if (round->new_move == NULL)
         return;
     moves.move = atl_arena_array(round->arena, Atoll__Ha__V1__Move *, view->n_recent + 1);

@@ -296,9 +296,9 @@ static void only_a_complete_replica_of_all_local_disks_allows_a_node(void **)
                 {"scsi0: local:100/a.qcow2\nscsi1: local:100/b.qcow2\n", true, 1}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct crm_storages storages = crm_storages_read("dir: local\n\tpath /var/lib/vz\n", &arena);
-    Atoll__Replication__V1__Record record = pb_replication_record();
-    Atoll__Replication__V1__Replica replica = pb_replication_replica();
-    Atoll__Replication__V1__ReplicaDisk disk = pb_replication_replica_disk();
+    auto record = pb_replication_record();
+    auto replica = pb_replication_replica();
+    auto disk = pb_replication_replica_disk();
     pb_replication_replica_disk_set_volid(&disk, "local:100/a.qcow2");
     pb_replication_replica_disk_set_generation(&disk, "0123456789abcdef");
     pb_replication_replica_set_node(&replica, "n3");

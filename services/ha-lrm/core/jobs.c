@@ -178,7 +178,7 @@ static void add_job(struct lrm_round *round, const Atoll__Ha__V1__LocalResource 
 {
     Atoll__Ha__V1__LrmPlan *plan = round->plan;
     const Atoll__Ha__V1__ResourceRecord *record = local->service;
-    Atoll__Ha__V1__Job *job = pb_ha_job_new(round->arena);
+    auto job = pb_ha_job_new(round->arena);
     job->sid = local->sid;
     job->command = record->command;
     job->action = atl_arena_strdup(round->arena, action);
@@ -321,7 +321,7 @@ static const Atoll__Ha__V1__JobResult *result_to_report(struct lrm_round *round,
     bool done = starts ? local->here && local->running : stops ? !local->running : !local->here;
     if (!done)
         return NULL;
-    Atoll__Ha__V1__JobResult *result = pb_ha_job_result_new(round->arena);
+    auto result = pb_ha_job_result_new(round->arena);
     result->sid = local->sid;
     result->command = local->service->command;
     result->outcome = atl_arena_strdup(round->arena, "done");
@@ -350,7 +350,7 @@ static bool failed_and_stopped(const Atoll__Ha__V1__LocalResource *local,
 static Atoll__Ha__V1__LrmReport *build_report(struct lrm_round *round)
 {
     const Atoll__Ha__V1__LrmView *view = round->view;
-    Atoll__Ha__V1__LrmReport *report = pb_ha_lrm_report_new(round->arena);
+    auto report = pb_ha_lrm_report_new(round->arena);
     report->incarnation = view->incarnation;
     report->state = round->plan->state;
     report->mode = atl_arena_strdup(round->arena, mode_of(round));

@@ -18,7 +18,7 @@ bool lrm_text_is(const char *text, const char *word)
 void lrm_decide(struct lrm_round *round, const char *sid, const char *what, const char *why)
 {
     Atoll__Ha__V1__LrmPlan *plan = round->plan;
-    Atoll__Ha__V1__Decision *decision = pb_ha_decision_new(round->arena);
+    auto decision = pb_ha_decision_new(round->arena);
     decision->sid = sid == NULL ? NULL : atl_arena_strdup(round->arena, sid);
     decision->node = round->view->node;
     decision->what = atl_arena_strdup(round->arena, what);
@@ -118,7 +118,7 @@ static bool is_armed(const struct lrm_round *round)
 
 static void write_heartbeat(struct lrm_round *round, struct atl_ha_txn *txn, uint64_t sequence, bool armed)
 {
-    Atoll__Ha__V1__Heartbeat heartbeat = pb_ha_heartbeat();
+    auto heartbeat = pb_ha_heartbeat();
     heartbeat.incarnation = round->view->incarnation;
     heartbeat.sequence = sequence;
     const bool is_unwatched =
@@ -135,7 +135,7 @@ static void acquire_lock(struct lrm_round *round, bool same_boot, const char *wh
     const Atoll__Ha__V1__LrmView *view = round->view;
     const struct atl_ha_times *times = &round->times;
     struct atl_ha_txn txn = lock_txn(round, "acquire");
-    Atoll__Ha__V1__NodeLock lock = pb_ha_node_lock();
+    auto lock = pb_ha_node_lock();
     lock.node = view->node;
     lock.incarnation = view->incarnation;
     lock.boot = view->boot;

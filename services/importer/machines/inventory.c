@@ -41,7 +41,7 @@ static enum atl_code list_datacenters(struct importer_reader *reader, const stru
 static Atoll__Storage__V1__EsxiFile *file_of(const struct datacenter *datacenter,
                                              const struct atl_xml *machine, struct atl_arena *arena)
 {
-    Atoll__Storage__V1__EsxiFile top = pb_storage_esxi_file();
+    auto top = pb_storage_esxi_file();
     pb_storage_esxi_file_set_datacenter(&top, datacenter->path);
     return storage_esxi_file_resolve(&top, importer_soap_property(machine, "config.files.vmPathName", arena),
                                      arena);

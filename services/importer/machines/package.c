@@ -29,7 +29,7 @@ static enum atl_code read_machine(struct importer_reader *reader, uint64_t offse
     ATL_TRY(atl_xml_read(text, length, &reader->arena, &envelope, err));
     ATL_TRY(atl_ovf_read(envelope, &machine, err));
     for (size_t i = 0; i < machine.other_disk_count; i++) {
-        Atoll__Storage__V1__ImportDisk *disk = pb_storage_import_disk_new(&reader->arena);
+        auto disk = pb_storage_import_disk_new(&reader->arena);
         pb_storage_import_disk_set_volid(disk, machine.other_disks[i].file);
         pb_storage_import_disk_set_size(disk, machine.other_disks[i].size_bytes);
         pb_storage_reader_result_add_other_disks(&reader->result, &reader->arena, NULL, disk);

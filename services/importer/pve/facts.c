@@ -31,7 +31,7 @@ static enum atl_code list_cpus(struct importer_worker *worker, const struct impo
                                struct atl_list *names, struct atl_error *err)
 {
     const Atoll__Hardware__V1__CpusReply *rows = NULL;
-    Atoll__Hardware__V1__ArchRequest request = pb_hardware_arch_request();
+    auto request = pb_hardware_arch_request();
     pb_hardware_arch_request_set_node(&request, query->node);
     ATL_TRY(ATL_CALL(&worker->here.client, hardware_v1_Hardware_ListCpus, &request, &rows, err));
     for (size_t i = 0; i < rows->n_entry; i++)
@@ -43,7 +43,7 @@ static enum atl_code list_machines(struct importer_worker *worker, const struct 
                                    struct atl_list *names, struct atl_error *err)
 {
     const Atoll__Hardware__V1__MachinesReply *rows = NULL;
-    Atoll__Hardware__V1__ArchRequest request = pb_hardware_arch_request();
+    auto request = pb_hardware_arch_request();
     pb_hardware_arch_request_set_node(&request, query->node);
     ATL_TRY(ATL_CALL(&worker->here.client, hardware_v1_Hardware_ListMachines, &request, &rows, err));
     for (size_t i = 0; i < rows->n_entry; i++)
@@ -68,7 +68,7 @@ static enum atl_code list_bridges(struct importer_worker *worker, const struct i
                                   struct atl_list *names, struct atl_error *err)
 {
     const Atoll__Network__V1__ListReply *rows = NULL;
-    Atoll__Network__V1__ListRequest request = pb_network_list_request();
+    auto request = pb_network_list_request();
     pb_network_list_request_set_node(&request, query->node);
     pb_network_list_request_set_type(&request, "any_bridge");
     if (strcmp(query->node, atl_task_node(worker->task)) == 0)
@@ -84,7 +84,7 @@ static enum atl_code list_stores(struct importer_worker *worker, const struct im
                                  struct atl_list *names, struct atl_error *err)
 {
     const Atoll__Datastore__V1__ListReply *rows = NULL;
-    Atoll__Datastore__V1__NodeRequest request = pb_datastore_node_request();
+    auto request = pb_datastore_node_request();
     pb_datastore_node_request_set_node(&request, query->node);
     ATL_TRY(ATL_CALL(&worker->here.client, datastore_v1_Datastores_List, &request, &rows, err));
     for (size_t i = 0; i < rows->n_entry; i++)
@@ -97,7 +97,7 @@ static enum atl_code list_storages(struct importer_worker *worker, const struct 
                                    struct atl_list *names, struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOnNodeReply *rows = NULL;
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    auto request = pb_storage_list_on_node_request();
     pb_storage_list_on_node_request_set_node(&request, query->node);
     pb_storage_list_on_node_request_set_content(&request, query->of);
     pb_storage_list_on_node_request_set_enabled(&request, true);
@@ -111,7 +111,7 @@ static enum atl_code list_volumes(struct importer_worker *worker, const struct i
                                   struct atl_list *names, struct atl_error *err)
 {
     const Atoll__Storage__V1__ListContentReply *rows = NULL;
-    Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+    auto request = pb_storage_list_content_request();
     pb_storage_list_content_request_set_node(&request, query->node);
     pb_storage_list_content_request_set_storage(&request, query->of);
     ATL_TRY(ATL_CALL(&worker->here.client, storage_v1_Storage_ListContent, &request, &rows, err));

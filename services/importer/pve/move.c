@@ -275,13 +275,13 @@ static enum atl_code back_up(struct move_op *op, const char *what, struct atl_er
     atl_task_log(worker->task, "copying %s of guest %s", what, op->move->vmid);
     ATL_TRY(importer_transfer_find(worker, op->move->number, &before, err));
 
-    Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
+    auto options = pb_backup_vzdump_options();
     pb_backup_vzdump_options_set_vmid(&options, op->move->vmid);
     pb_backup_vzdump_options_set_storage(&options, ATL_IMPORT_STORAGE);
     pb_backup_vzdump_options_set_mode(&options, "snapshot");
     pb_backup_vzdump_options_set_remove(&options, false);
     pb_backup_vzdump_options_set_stdexcludes(&options, false);
-    Atoll__Backup__V1__VzdumpRequest request = pb_backup_vzdump_request();
+    auto request = pb_backup_vzdump_request();
     pb_backup_vzdump_request_set_node(&request, op->move->source_node);
     request.settings = pb_backup_vzdump_settings_new(&worker->arena);
     request.settings->options = &options;

@@ -10,7 +10,7 @@ static enum atl_code check_batch(struct importer_worker *worker, struct importer
                                  const struct importer_start *const *starts, size_t count,
                                  struct atl_error *err)
 {
-    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
+    auto request = pb_start_check_request();
     const char *node = starts[0]->node;
     const struct atl_task_call call = {.rpc = &atl_rpc_start_v1_StartChecks_Check,
                                        .input = &request.base,

@@ -13,7 +13,7 @@ static enum atl_code enable_network(struct importer_worker *worker, const Atoll_
 {
     const Atoll__Import__V1__ConfirmRequest *request = worker->work->confirm;
     const Atoll__Sdn__V1__ApplyRequest apply = pb_sdn_apply_request();
-    Atoll__Firewall__V1__SetClusterOptionsRequest enable = pb_firewall_set_cluster_options_request();
+    auto enable = pb_firewall_set_cluster_options_request();
     enable.guard = request != NULL ? request->guard : NULL;
     enable.options = pb_firewall_cluster_options_new(&worker->arena);
     pb_firewall_cluster_options_set_enable(enable.options, 1);

@@ -101,7 +101,7 @@ static enum atl_code read_cluster(struct importer_worker *worker, struct importe
 static Atoll__Firewall__V1__FileToCheck *new_file(const char *path, const void *bytes, size_t size,
                                                   struct atl_arena *arena)
 {
-    Atoll__Firewall__V1__FileToCheck *file = pb_firewall_file_to_check_new(arena);
+    auto file = pb_firewall_file_to_check_new(arena);
     pb_firewall_file_to_check_set_path(file, path);
     pb_firewall_file_to_check_set_content(file, bytes, size);
     return file;
@@ -114,7 +114,7 @@ static enum atl_code check_firewall(struct importer_worker *worker, struct impor
     static const char *const context[] = {CONFIG_CLUSTER_FIREWALL, "sdn/zones.cfg", "sdn/vnets.cfg",
                                           "sdn/subnets.cfg"};
     const struct atl_list *paths = importer_firewall_files(import);
-    Atoll__Firewall__V1__CheckFilesRequest request = pb_firewall_check_files_request();
+    auto request = pb_firewall_check_files_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_firewall_v1_FirewallFiles_Check, .input = &request.base, .patience = 10 * ATL_SECOND};
     size_t capacity = 0;

@@ -13,8 +13,8 @@
 static void remove_storage(const struct importer_side *side)
 {
     const Atoll__Storage__V1__ListReply *rows = NULL;
-    Atoll__Storage__V1__ListRequest query = pb_storage_list_request();
-    Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
+    auto query = pb_storage_list_request();
+    auto request = pb_storage_delete_request();
     struct atl_error error = {0};
     pb_storage_list_request_set_type(&query, "pbs");
     pb_storage_delete_request_set_storage(&request, ATL_IMPORT_STORAGE);
@@ -33,7 +33,7 @@ void importer_transfer_close(struct importer_worker *worker)
 {
     remove_storage(&worker->source);
     remove_storage(&worker->here);
-    Atoll__Access__V1__DeleteUserRequest request = pb_access_delete_user_request();
+    auto request = pb_access_delete_user_request();
     pb_access_delete_user_request_set_userid(&request, ACCOUNT);
     (void)!ATL_CALL(&worker->here.client, access_v1_Access_DeleteUser, &request, NULL,
                     NULL); /* it may not exist */
@@ -45,18 +45,18 @@ static enum atl_code create_account(struct importer_worker *worker, const char *
                                     struct atl_error *err)
 {
     const struct atl_client *here = &worker->here.client;
-    Atoll__Access__V1__CreateUserRequest user = pb_access_create_user_request();
+    auto user = pb_access_create_user_request();
     pb_access_create_user_request_set_userid(&user, ACCOUNT);
     pb_access_create_user_request_set_comment(&user, "Carries the backups of an import");
     ATL_TRY(ATL_CALL(here, access_v1_Access_CreateUser, &user, NULL, err));
 
-    Atoll__Access__V1__UpdateAclRequest acl = pb_access_update_acl_request();
+    auto acl = pb_access_update_acl_request();
     acl.path = atl_arena_format(&worker->arena, "/datastore/%s/" NAMESPACE, store);
     pb_access_update_acl_request_set_users(&acl, ACCOUNT);
     pb_access_update_acl_request_set_roles(&acl, "PVEDatastoreAdmin");
     ATL_TRY(ATL_CALL(here, access_v1_Access_UpdateAcl, &acl, NULL, err));
 
-    Atoll__Access__V1__CreateTokenRequest token = pb_access_create_token_request();
+    auto token = pb_access_create_token_request();
     pb_access_create_token_request_set_userid(&token, ACCOUNT);
     pb_access_create_token_request_set_tokenid(&token, TOKEN);
     pb_access_create_token_request_set_privsep(&token, false);
@@ -74,12 +74,12 @@ enum atl_code importer_transfer_open(struct importer_worker *worker, const char 
     if (address == NULL)
         address = atl_arena_strdup(&worker->arena, atl_peer_own_address(worker->source.peer));
     ATL_TRY(create_account(worker, store, &token, err));
-    Atoll__Datastore__V1__StoreRequest query = pb_datastore_store_request();
+    auto query = pb_datastore_store_request();
     pb_datastore_store_request_set_node(&query, atl_task_node(worker->task));
     pb_datastore_store_request_set_store(&query, store);
     ATL_TRY(ATL_CALL(&worker->here.client, datastore_v1_Datastores_Get, &query, &server, err));
 
-    Atoll__Storage__V1__Config config = pb_storage_config();
+    auto config = pb_storage_config();
     pb_storage_config_set_content(&config, "backup");
     pb_storage_config_set_server(&config, address);
     if (server->has_port)
@@ -89,7 +89,7 @@ enum atl_code importer_transfer_open(struct importer_worker *worker, const char 
     pb_storage_config_set_namespace(&config, NAMESPACE);
     pb_storage_config_set_username(&config, ACCOUNT "!" TOKEN);
     pb_storage_config_set_password(&config, token->value);
-    Atoll__Storage__V1__CreateRequest create = pb_storage_create_request();
+    auto create = pb_storage_create_request();
     pb_storage_create_request_set_storage(&create, ATL_IMPORT_STORAGE);
     pb_storage_create_request_set_type(&create, "pbs");
     create.config = &config;
@@ -106,7 +106,7 @@ static enum atl_code list_backups(struct importer_worker *worker, uint32_t vmid,
                                   const Atoll__Storage__V1__ListContentReply **ret_rows,
                                   struct atl_error *err)
 {
-    Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+    auto request = pb_storage_list_content_request();
     pb_storage_list_content_request_set_node(&request, atl_task_node(worker->task));
     pb_storage_list_content_request_set_storage(&request, ATL_IMPORT_STORAGE);
     pb_storage_list_content_request_set_vmid(&request, vmid);
@@ -129,7 +129,7 @@ enum atl_code importer_transfer_find(struct importer_worker *worker, uint32_t vm
 void importer_transfer_forget(struct importer_worker *worker, uint32_t vmid)
 {
     const Atoll__Storage__V1__ListContentReply *rows = NULL;
-    Atoll__Storage__V1__DeleteVolumeRequest request = pb_storage_delete_volume_request();
+    auto request = pb_storage_delete_volume_request();
     struct atl_error error = {0};
     pb_storage_delete_volume_request_set_node(&request, atl_task_node(worker->task));
     pb_storage_delete_volume_request_set_storage(&request, ATL_IMPORT_STORAGE);

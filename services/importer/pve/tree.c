@@ -14,7 +14,7 @@ enum atl_code importer_worker_lock(struct importer_worker *worker, struct atl_er
 {
     /* A node runs one such task at a time, so it may take over the lock of its own killed one. */
     struct atl_treelock *lock = &worker->lock;
-    Atoll__Store__V1__LockRequest request = pb_store_lock_request();
+    auto request = pb_store_lock_request();
     const ProtobufCMessage *output = NULL;
     *lock = (struct atl_treelock){.name = "import", .ttl_ms = LOCK_TTL_MS};
     (void)atl_copy(lock->owner, sizeof lock->owner,
@@ -55,7 +55,7 @@ enum atl_code importer_worker_go_on(struct importer_worker *worker, struct atl_e
 static enum atl_code list_tree(struct importer_worker *worker, uint64_t *ret_mark, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Store__V1__ListRequest request = pb_store_list_request();
+    auto request = pb_store_list_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_store_v1_Store_List, .input = &request.base, .patience = PATIENCE};
     enum atl_code code = ATL_OK;

@@ -200,7 +200,7 @@ static void every_faulty_line_is_reported(void **)
 static void a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    Atoll__Start__V1__Finding fault = pb_start_finding();
+    auto fault = pb_start_finding();
     size_t count = 0;
     import_rig_init(&rig, "");
     pb_import_import_request_set_token(&rig.request, "a@pve!b=c");
@@ -350,7 +350,7 @@ static void a_move_finds_its_note_under_another_name_of_the_source(void **)
         {"net0: virtio=BC:24:11:00:00:02\n", "is locked (migrate) on the source"}};
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         IMPORT_RIG_AT_EXIT struct import_rig rig;
-        Atoll__Import__V1__MoveNote note = pb_import_move_note();
+        auto note = pb_import_move_note();
         import_rig_init(&rig, "");
         pb_import_move_note_set_text(&note, cases[i][0]);
         interrupt_move(&rig, note);
@@ -363,7 +363,7 @@ static void a_move_finds_its_note_under_another_name_of_the_source(void **)
 static void a_resumed_move_removes_its_backups(void **)
 {
     IMPORT_RIG_AT_EXIT struct import_rig rig;
-    Atoll__Import__V1__MoveNote note = pb_import_move_note();
+    auto note = pb_import_move_note();
     size_t count = 0;
     import_rig_init(&rig, "==> " VM_HERE "\nnet0: virtio=BC:24:11:00:00:01\n");
     pb_import_move_note_set_text(&note, text_of(&rig, VM_HERE));

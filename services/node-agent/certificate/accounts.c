@@ -51,9 +51,9 @@ static enum atl_code list_accounts(struct atl_oneshot *call, const Atoll__Certif
     size_t count = 0;
     ATL_TRY(atl_oneshot_list(call, FOLDER, &files, &count, err));
 
-    Atoll__Certificate__V1__AccountList *list = pb_certificate_account_list_new(call->arena);
+    auto list = pb_certificate_account_list_new(call->arena);
     for (size_t i = 0; i < count; i++) {
-        Atoll__Certificate__V1__AccountRow *row = pb_certificate_account_row_new(call->arena);
+        auto row = pb_certificate_account_row_new(call->arena);
         row->name = atl_arena_strdup(call->arena, files[i].path + strlen(FOLDER));
         if (strchr(row->name, '.') == NULL && row->name[0] != '_')
             pb_certificate_account_list_add_entry(list, call->arena, NULL, row);
@@ -76,7 +76,7 @@ static enum atl_code get_account(struct atl_oneshot *call, const Atoll__Certific
 static enum atl_code open_directory(struct atl_oneshot *call, const char *url, struct node_acme *ret_acme,
                                     Atoll__Certificate__V1__Meta **ret_meta, struct atl_error *err)
 {
-    Atoll__Certificate__V1__Account *account = pb_certificate_account_new(call->arena);
+    auto account = pb_certificate_account_new(call->arena);
     account->directory = atl_arena_strdup(call->arena, url ?: NODE_LETS_ENCRYPT);
     ATL_TRY(node_acme_open(call, account, ret_acme, err));
 
@@ -84,7 +84,7 @@ static enum atl_code open_directory(struct atl_oneshot *call, const char *url, s
         atl_json_parse(ret_acme->directory, strlen(ret_acme->directory));
     json_object *object = atl_json_get(directory, "meta");
     json_object *item = NULL;
-    Atoll__Certificate__V1__Meta *meta = pb_certificate_meta_new(call->arena);
+    auto meta = pb_certificate_meta_new(call->arena);
     size_t capacity = 0;
     meta->terms_of_service = atl_json_trimmed(object, "termsOfService", call->arena);
     meta->website = atl_json_trimmed(object, "website", call->arena);
@@ -116,9 +116,9 @@ static enum atl_code list_directories(struct atl_oneshot *call,
     static const char *const known[][2] = {
         {"Let's Encrypt V2", NODE_LETS_ENCRYPT},
         {"Let's Encrypt V2 Staging", "https://acme-staging-v02.api.letsencrypt.org/directory"}};
-    Atoll__Certificate__V1__DirectoryList *list = pb_certificate_directory_list_new(call->arena);
+    auto list = pb_certificate_directory_list_new(call->arena);
     for (size_t i = 0; i < ATL_COUNT(known); i++) {
-        Atoll__Certificate__V1__Directory *row = pb_certificate_directory_new(call->arena);
+        auto row = pb_certificate_directory_new(call->arena);
         row->name = atl_arena_strdup(call->arena, known[i][0]);
         row->url = atl_arena_strdup(call->arena, known[i][1]);
         pb_certificate_directory_list_add_entry(list, call->arena, NULL, row);

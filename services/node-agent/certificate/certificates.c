@@ -19,7 +19,7 @@ static enum atl_code list_certificates(struct atl_oneshot *call, const Atoll__Ce
 
     Atoll__Certificate__V1__Certificate *const rows[] = {authority, node_read_spare(call, file.bytes),
                                                          node_read_active(call, file.bytes)};
-    Atoll__Certificate__V1__CertificateList *list = pb_certificate_certificate_list_new(call->arena);
+    auto list = pb_certificate_certificate_list_new(call->arena);
     for (size_t i = 0; i < ATL_COUNT(rows); i++)
         if (rows[i] != NULL)
             pb_certificate_certificate_list_add_entry(list, call->arena, NULL, rows[i]);

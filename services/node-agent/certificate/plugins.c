@@ -123,7 +123,7 @@ static enum atl_code change_plugin(struct atl_oneshot *call, const void *input, 
 static void add_challenge(struct atl_oneshot *call, Atoll__Certificate__V1__ChallengeList *list,
                           const char *id, const char *name, const char *schema)
 {
-    Atoll__Certificate__V1__Challenge *row = pb_certificate_challenge_new(call->arena);
+    auto row = pb_certificate_challenge_new(call->arena);
     row->id = atl_arena_strdup(call->arena, id);
     row->name = atl_arena_strdup(call->arena, name);
     row->type = atl_arena_strdup(call->arena, "dns");
@@ -134,7 +134,7 @@ static void add_challenge(struct atl_oneshot *call, Atoll__Certificate__V1__Chal
 static enum atl_code list_challenges(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *,
                                      struct atl_error *)
 {
-    Atoll__Certificate__V1__ChallengeList *list = pb_certificate_challenge_list_new(call->arena);
+    auto list = pb_certificate_challenge_list_new(call->arena);
     const struct atl_list apis = node_list_dns_apis(call);
     add_challenge(call, list, "nsupdate", "DNS update (RFC 2136)", nsupdate_schema);
     for (size_t i = 0; i < apis.count; i++) {

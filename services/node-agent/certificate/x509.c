@@ -109,7 +109,7 @@ Atoll__Certificate__V1__Certificate *node_describe_certificate(const char *chain
     if (key == NULL || !atl_cert_fingerprint(certificate, fingerprint))
         return NULL;
 
-    Atoll__Certificate__V1__Certificate *row = pb_certificate_certificate_new(arena);
+    auto row = pb_certificate_certificate_new(arena);
     row->fingerprint = fingerprint;
     row->subject = write_name(X509_get_subject_name(certificate), arena);
     row->issuer = write_name(X509_get_issuer_name(certificate), arena);

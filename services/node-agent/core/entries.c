@@ -106,7 +106,7 @@ static enum atl_code check_required(const Atoll__Notification__V1__Entry *entry,
 enum atl_code node_check_entry(const struct atl_objects *entries, const Atoll__Notification__V1__Entry *entry,
                                struct atl_arena *arena, struct atl_error *err)
 {
-    Atoll__Notification__V1__Message sample = pb_notification_message();
+    auto sample = pb_notification_message();
     struct node_webhook webhook;
     bool matches = false;
     sample.title = sample.severity = atl_arena_strdup(arena, "info");

@@ -188,8 +188,8 @@ enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
 
 static bool has_common_severity(const Atoll__Notification__V1__Entry *matcher, struct atl_arena *arena)
 {
-    Atoll__Notification__V1__Entry rules = pb_notification_entry();
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto rules = pb_notification_entry();
+    auto message = pb_notification_message();
     bool matches = false;
     rules.match_severity = matcher->match_severity;
     rules.n_match_severity = matcher->n_match_severity;
@@ -212,7 +212,7 @@ static const char *read_field_name(char **rule)
 static bool fulfils_field_rules(const Atoll__Notification__V1__Entry *matcher, const char *name, char *value,
                                 struct atl_arena *arena)
 {
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     message.type = message.hostname = message.job = message.alert = value;
     for (size_t i = 0; i < matcher->n_match_field; i++) {
         char *rule = atl_arena_strdup(arena, matcher->match_field[i]);

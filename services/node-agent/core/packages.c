@@ -13,7 +13,7 @@
 
 static Atoll__Node__V1__Package *new_package(const char *name, struct atl_arena *arena)
 {
-    Atoll__Node__V1__Package *package = pb_node_package_new(arena);
+    auto package = pb_node_package_new(arena);
     package->package = atl_arena_strdup(arena, name);
     package->title = package->description = package->section = package->priority = package->origin =
         package->arch = atl_arena_strdup(arena, "");
@@ -48,7 +48,7 @@ static Atoll__Node__V1__Package *parse_installation(char *line, struct atl_arena
 
 Atoll__Node__V1__PackageList *node_parse_simulation(const char *text, struct atl_arena *arena)
 {
-    Atoll__Node__V1__PackageList *list = pb_node_package_list_new(arena);
+    auto list = pb_node_package_list_new(arena);
     size_t capacity = 0;
     char *rest = atl_arena_strdup(arena, text);
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
@@ -149,7 +149,7 @@ static const char *name_state(const char *status)
 Atoll__Node__V1__PackageList *node_parse_installed(const char *text, struct atl_arena *arena)
 {
     enum { NAME, VERSION, ARCH, STATUS, SECTION, PRIORITY, SUMMARY, COLUMNS };
-    Atoll__Node__V1__PackageList *list = pb_node_package_list_new(arena);
+    auto list = pb_node_package_list_new(arena);
     size_t capacity = 0;
     char *rest = atl_arena_strdup(arena, text);
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {

@@ -24,7 +24,7 @@ static void add_words(char ***words, size_t *count, char *text, const char *sepa
 static void add_option(Atoll__Node__V1__Repository *repository, char *key, char *values,
                        struct atl_arena *arena)
 {
-    Atoll__Node__V1__RepositoryOption *option = pb_node_repository_option_new(arena);
+    auto option = pb_node_repository_option_new(arena);
     option->key = key;
     add_words(&option->values, &option->n_values, values, ",", arena);
     pb_node_repository_add_options(repository, arena, NULL, option);
@@ -78,7 +78,7 @@ static char *cut_word(char **at)
 
 static Atoll__Node__V1__Repository *parse_one_line(char *line, struct atl_arena *arena)
 {
-    Atoll__Node__V1__Repository *repository = pb_node_repository_new(arena);
+    auto repository = pb_node_repository_new(arena);
     char *comment = strchr(line, '#');
     if (comment != NULL) {
         *comment = '\0';

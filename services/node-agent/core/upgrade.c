@@ -38,7 +38,7 @@ static Atoll__Node__V1__UpgradeNode *plan_node(const char *name, const char *res
                                                const Atoll__Node__V1__UpgradeRun *last,
                                                struct atl_arena *arena)
 {
-    Atoll__Node__V1__UpgradeNode *node = pb_node_upgrade_node_new(arena);
+    auto node = pb_node_upgrade_node_new(arena);
     node->node = atl_arena_strdup(arena, name);
     node->step = atl_arena_strdup(arena, "waiting");
     node->restart = atl_arena_strdup(arena, restart ?: "always");
@@ -84,7 +84,7 @@ enum atl_code node_plan_upgrade(const Atoll__Node__V1__UpgradeRequest *request,
         if (strcmp(status->entry[i]->type, "node") == 0)
             atl_list_add(&members, status->entry[i]->name, arena);
 
-    Atoll__Node__V1__UpgradeRun *run = pb_node_upgrade_run_new(arena);
+    auto run = pb_node_upgrade_run_new(arena);
     char *rest = request->all ? atl_list_to_text(&members, arena) : atl_arena_strdup(arena, request->nodes);
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
         if (!atl_list_has(&members, name))

@@ -72,7 +72,7 @@ void node_add_finding(struct node_findings *findings, const struct node_finding 
     const char *remedy = finding->has_other_cause ? check->other_remedy : check->remedy;
     atl_assert(check->text != NULL && remedy != NULL);
 
-    Atoll__Cluster__V1__Warning *warning = pb_cluster_warning_new(findings->arena);
+    auto warning = pb_cluster_warning_new(findings->arena);
     warning->id = node_warning_id(findings, check->kind, finding->subject);
     warning->text = fill_text(findings, finding, check->text);
     warning->remedy = fill_text(findings, finding, remedy);
@@ -339,7 +339,7 @@ static bool is_unchecked(const struct node_findings *findings, const Atoll__Clus
 Atoll__Cluster__V1__WarningList *node_merge_warnings(const Atoll__Cluster__V1__WarningList *stored,
                                                      const struct node_findings *findings)
 {
-    Atoll__Cluster__V1__WarningList *merged = pb_cluster_warning_list_new(findings->arena);
+    auto merged = pb_cluster_warning_list_new(findings->arena);
     size_t capacity = 0;
     for (size_t i = 0; i < findings->count; i++) {
         continue_warning(findings->items[i],

@@ -14,7 +14,7 @@ static enum atl_code list_protected(struct atl_oneshot *call, int64_t since, str
     const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
     ATL_TRY(node_read_storages(call, "backup", &storages, err));
     for (size_t i = 0; i < storages->n_entry; i++) {
-        Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+        auto request = pb_storage_list_content_request();
         const void *output = NULL;
         struct atl_error ignored = {0};
         request.node = atl_arena_strdup(call->arena, call->node);

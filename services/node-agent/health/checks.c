@@ -144,7 +144,7 @@ static void check_storage(struct atl_oneshot *call, struct node_checks *checks,
 static enum atl_code check_storages(struct atl_oneshot *call, struct node_checks *checks,
                                     struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request(); /* disabled ones too */
+    auto request = pb_storage_list_on_node_request(); /* disabled ones too */
     const void *output = NULL;
     struct statvfs disk = {0};
     bool is_own_disk_covered = statvfs(call->state_dir, &disk) != 0;
@@ -241,7 +241,7 @@ static enum atl_code check_certificate(struct atl_oneshot *call, struct node_che
  */
 static bool measure_clock(struct atl_oneshot *call, const char *node, int64_t *ret_offset_ms)
 {
-    Atoll__Node__V1__GetTimeRequest request = pb_node_get_time_request();
+    auto request = pb_node_get_time_request();
     request.node = atl_arena_strdup(call->arena, node);
     for (size_t i = 0; i < CLOCK_TRIES; i++) {
         struct atl_error error = {0};

@@ -28,7 +28,7 @@ enum atl_code node_read_resources(struct atl_oneshot *call, const char *type,
                                   const Atoll__Cluster__V1__ListResourcesReply **ret_rows,
                                   struct atl_error *err)
 {
-    Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
+    auto request = pb_cluster_list_resources_request();
     const void *output = NULL;
     request.type = atl_arena_strdup(call->arena, type);
     ATL_TRY(atl_oneshot_call(call, &atl_rpc_cluster_v1_Cluster_ListResources, &request.base, &output, err));
@@ -39,7 +39,7 @@ enum atl_code node_read_resources(struct atl_oneshot *call, const char *type,
 enum atl_code node_read_storages(struct atl_oneshot *call, const char *content,
                                  const Atoll__Storage__V1__ListOnNodeReply **ret_rows, struct atl_error *err)
 {
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    auto request = pb_storage_list_on_node_request();
     const void *output = NULL;
     pb_storage_list_on_node_request_set_node(&request, call->node);
     pb_storage_list_on_node_request_set_enabled(&request, true);

@@ -89,7 +89,7 @@ static void survey_vms(struct lacks *lacks, const struct node_guests *guests)
 
 static enum atl_code survey_interfaces(struct lacks *lacks, struct atl_error *err)
 {
-    Atoll__Network__V1__ListRequest request = pb_network_list_request();
+    auto request = pb_network_list_request();
     const void *output = NULL;
     pb_network_list_request_set_node(&request, lacks->call->node);
     ATL_TRY(atl_oneshot_call(lacks->call, &atl_rpc_network_v1_Network_List, &request.base, &output, err));

@@ -44,7 +44,7 @@ static enum atl_code read_firewall_files(struct atl_oneshot *call, struct firewa
 
 enum atl_code node_check_firewall(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
-    Atoll__Firewall__V1__NodeRequest request = pb_firewall_node_request();
+    auto request = pb_firewall_node_request();
     struct firewall_files files = {0};
     const void *output = NULL;
     pb_firewall_node_request_set_node(&request, call->node);

@@ -9,7 +9,7 @@
 static enum atl_code check_syncs(struct atl_oneshot *call, struct node_checks *checks, const char *store,
                                  struct atl_error *err)
 {
-    Atoll__Datastore__V1__StoreRequest request = pb_datastore_store_request();
+    auto request = pb_datastore_store_request();
     const void *output = NULL;
     pb_datastore_store_request_set_node(&request, call->node);
     pb_datastore_store_request_set_store(&request, store);
@@ -22,7 +22,7 @@ static enum atl_code check_syncs(struct atl_oneshot *call, struct node_checks *c
 
 enum atl_code node_check_stores(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
-    Atoll__Datastore__V1__NodeRequest request = pb_datastore_node_request();
+    auto request = pb_datastore_node_request();
     const void *output = NULL;
     pb_datastore_node_request_set_node(&request, call->node);
     ATL_TRY(atl_oneshot_call(call, &atl_rpc_datastore_v1_Datastores_List, &request.base, &output, err));

@@ -13,7 +13,7 @@ enum { THOROUGH_PERIOD_S = 3300 };
 static enum atl_code announce(struct atl_oneshot *call, const Atoll__Cluster__V1__Warning *warning,
                               struct atl_error *err)
 {
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     message.id = atl_arena_format(call->arena, "%.400s %" PRId64 " %s", warning->id, warning->since,
                                   warning->ended ? "ended" : warning->severity);
     message.type = atl_arena_strdup(call->arena, "health");
@@ -73,7 +73,7 @@ static enum atl_code examine(struct atl_oneshot *call, const Atoll__Node__V1__Do
                              struct atl_error *)
 {
     const struct node_checks checks = node_run_checks(call, true);
-    Atoll__Node__V1__DoctorReply *reply = pb_node_doctor_reply_new(call->arena);
+    auto reply = pb_node_doctor_reply_new(call->arena);
     for (size_t i = 0; i < checks.own.count; i++)
         pb_node_doctor_reply_add_warnings(reply, call->arena, NULL, checks.own.items[i]);
     for (size_t i = 0; i < checks.cluster.count; i++)

@@ -51,7 +51,7 @@ Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
                                                      const Atoll__Notification__V1__Message *message,
                                                      const char *target)
 {
-    Atoll__Notification__V1__Delivery *delivery = pb_notification_delivery_new(call->arena);
+    auto delivery = pb_notification_delivery_new(call->arena);
     pb_notification_delivery_set_time(delivery, message->time);
     pb_notification_delivery_set_title(delivery, message->title);
     pb_notification_delivery_set_severity(delivery, message->severity);

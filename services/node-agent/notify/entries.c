@@ -51,7 +51,7 @@ static enum atl_code list_entries(struct atl_oneshot *call, const Atoll__Notific
     struct node_entries entries;
     ATL_TRY(node_read_entries(call, &entries, err));
 
-    Atoll__Notification__V1__EntryList *list = pb_notification_entry_list_new(call->arena);
+    auto list = pb_notification_entry_list_new(call->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)entries.sections.items[i].message;
         hide_secrets(call, entry);
@@ -68,7 +68,7 @@ static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notific
     struct node_entries entries;
     ATL_TRY(node_read_entries(call, &entries, err));
 
-    Atoll__Notification__V1__TargetList *list = pb_notification_target_list_new(call->arena);
+    auto list = pb_notification_target_list_new(call->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Target *row = atl_message_convert(
             entry_table, entries.sections.items[i].message, &atl_msg_notification_v1_Target, call->arena);
@@ -148,7 +148,7 @@ static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notifica
 
     const char *body = atl_arena_format(call->arena, "Node %s has sent this test to the target '%s'.\n",
                                         call->node, in->name);
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     message.id = atl_arena_format(call->arena, "test %s %" PRId64, call->node, atl_clock_monotonic());
     message.title = atl_arena_strdup(call->arena, "Test notification");
     message.severity = atl_arena_strdup(call->arena, "info");
@@ -166,9 +166,9 @@ static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notifica
 static enum atl_code list_fields(struct atl_oneshot *call, const Atoll__Notification__V1__ClusterRequest *,
                                  struct atl_error *)
 {
-    Atoll__Notification__V1__FieldList *list = pb_notification_field_list_new(call->arena);
+    auto list = pb_notification_field_list_new(call->arena);
     for (const char *const *name = node_field_names; *name != NULL; name++) {
-        Atoll__Notification__V1__FieldRow *row = pb_notification_field_row_new(call->arena);
+        auto row = pb_notification_field_row_new(call->arena);
         row->name = atl_arena_strdup(call->arena, *name);
         pb_notification_field_list_add_entry(list, call->arena, NULL, row);
     }
@@ -179,7 +179,7 @@ static enum atl_code list_fields(struct atl_oneshot *call, const Atoll__Notifica
 static void add_value(struct atl_oneshot *call, Atoll__Notification__V1__FieldValueList *list,
                       const char *field, const char *value)
 {
-    Atoll__Notification__V1__FieldValue *row = pb_notification_field_value_new(call->arena);
+    auto row = pb_notification_field_value_new(call->arena);
     row->field = atl_arena_strdup(call->arena, field);
     row->value = atl_arena_strdup(call->arena, value);
     pb_notification_field_value_list_add_entry(list, call->arena, NULL, row);
@@ -204,7 +204,7 @@ static enum atl_code list_field_values(struct atl_oneshot *call,
     static const char folder[] = ".state/key/";
     struct atl_file *nodes = NULL;
     size_t count = 0;
-    Atoll__Notification__V1__FieldValueList *list = pb_notification_field_value_list_new(call->arena);
+    auto list = pb_notification_field_value_list_new(call->arena);
     for (const char *const *type = node_event_types; *type != NULL; type++)
         add_value(call, list, "type", *type);
     ATL_TRY(atl_oneshot_list(call, folder, &nodes, &count, err));

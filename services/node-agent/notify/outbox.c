@@ -25,7 +25,7 @@ static enum atl_code notify(struct atl_oneshot *call, const Atoll__Notification_
 static enum atl_code send_own(struct atl_oneshot *call, const Atoll__Notification__V1__SendRequest *in,
                               struct atl_error *err)
 {
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     message.id = atl_arena_format(call->arena, "custom %s %" PRId64 " %" PRId64, call->node,
                                   atl_clock_wall_seconds(), atl_clock_monotonic());
     message.type = atl_arena_strdup(call->arena, "custom");
@@ -47,7 +47,7 @@ static enum atl_code list_deliveries(struct atl_oneshot *call, const Atoll__Noti
                                      struct atl_error *)
 {
     static const char *const folders[] = {NODE_QUEUE, NODE_HISTORY};
-    Atoll__Notification__V1__DeliveryList *list = pb_notification_delivery_list_new(call->arena);
+    auto list = pb_notification_delivery_list_new(call->arena);
     size_t capacity = 0;
     for (size_t i = 0; i < ATL_COUNT(folders); i++) {
         size_t count = 0;

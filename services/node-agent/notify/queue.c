@@ -112,7 +112,7 @@ enum atl_code node_enqueue(struct atl_oneshot *call, const Atoll__Notification__
     struct timespec now = {0};
     (void)clock_gettime(CLOCK_REALTIME, &now);
     Atoll__Notification__V1__Message copy = *message;
-    Atoll__Notification__V1__Queued content = pb_notification_queued();
+    auto content = pb_notification_queued();
     content.message = &copy;
     copy.title = atl_arena_format(call->arena, "%.*s", TITLE_MAX_BYTES, copy.title);
     copy.body.len = copy.body.len < BODY_MAX_BYTES ? copy.body.len : BODY_MAX_BYTES;

@@ -39,7 +39,7 @@ static bool read_tail(int fd, off_t size, struct atl_buf *tail)
 static enum atl_code queue_mail(struct atl_oneshot *call, const char *mark, const char *title,
                                 const char *body, struct atl_error *err)
 {
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     message.id = atl_arena_format(call->arena, NODE_SYSTEM_MAIL " %s %s", call->node, mark);
     pb_notification_message_set_type(&message, NODE_SYSTEM_MAIL);
     pb_notification_message_set_severity(&message, "unknown");

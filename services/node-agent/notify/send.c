@@ -88,7 +88,7 @@ static Atoll__Node__V1__Transfer *prepare_smtp(struct atl_oneshot *call,
     const char *server = strchr(target->server, ':') != NULL
                              ? atl_arena_format(call->arena, "[%s]", target->server)
                              : target->server;
-    Atoll__Node__V1__Transfer transfer = pb_node_transfer();
+    auto transfer = pb_node_transfer();
     transfer.url = atl_arena_format(call->arena, "%s://%s:%" PRId64 "/%s", is_tls ? "smtps" : "smtp", server,
                                     target->has_port ? target->port : usual_port, call->node);
     transfer.body = node_write_mail(mail, call->arena);

@@ -43,7 +43,7 @@ enum atl_code node_run_transfer(const Atoll__Node__V1__Transfer *transfer, struc
 
 Atoll__Node__V1__Transfer *node_new_transfer(const struct node_request *request, struct atl_arena *arena)
 {
-    Atoll__Node__V1__Transfer *transfer = pb_node_transfer_new(arena);
+    auto transfer = pb_node_transfer_new(arena);
     pb_node_transfer_set_url(transfer, request->url);
     pb_node_transfer_set_method(transfer, request->method);
     pb_node_transfer_set_body(transfer, request->body);

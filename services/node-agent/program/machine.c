@@ -110,7 +110,7 @@ bool node_is_installed(struct atl_oneshot *call)
 
 void node_answer_text(struct atl_oneshot *call, const char *text)
 {
-    Atoll__Node__V1__HostText *reply = pb_node_host_text_new(call->arena);
+    auto reply = pb_node_host_text_new(call->arena);
     reply->text = atl_arena_strdup(call->arena, text);
     call->output = &reply->base;
 }

@@ -70,7 +70,7 @@ bool node_transfer_main(void)
     const enum atl_code code = send_transfer(client, transfer, &arena);
 
     const struct atl_http_reply *reply = atl_http_client_reply(client);
-    Atoll__Node__V1__TransferResult result = pb_node_transfer_result();
+    auto result = pb_node_transfer_result();
     pb_node_transfer_result_set_error(&result, code == ATL_OK ? NULL : reply->detail);
     pb_node_transfer_result_set_status(&result, reply->status);
     pb_node_transfer_result_set_headers(&result, reply->head.data, reply->head.length);

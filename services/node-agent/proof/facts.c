@@ -9,7 +9,7 @@ enum { EXAMINED_MAX = 3 }; /* a silent node costs four seconds */
 static void read_host(struct atl_oneshot *call, struct node_proof_host *host)
 {
     struct atl_error error = {0};
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    auto request = pb_storage_list_on_node_request();
     pb_storage_list_on_node_request_set_node(&request, host->name);
     pb_storage_list_on_node_request_set_enabled(&request, true);
     pb_storage_list_on_node_request_set_format(&request, true);
@@ -70,7 +70,7 @@ static enum atl_code read_cluster(struct atl_oneshot *call, const char *fenced,
         return ATL_OK;
 
     const Atoll__Ceph__V1__Safety *safety = NULL;
-    Atoll__Ceph__V1__SafetyRequest request = pb_ceph_safety_request();
+    auto request = pb_ceph_safety_request();
     pb_ceph_safety_request_set_node(&request, call->node);
     pb_ceph_safety_request_set_service(&request, "node");
     pb_ceph_safety_request_set_id(&request, fenced);

@@ -49,7 +49,7 @@ static enum atl_code prepare_guest(struct node_proof *proof, const struct atl_gu
         ATL_TRY(node_proof_start_guest(call, guest, err));
         ATL_TRY(node_proof_run_script(call, guest, NODE_PROOF_WRITE, ret_known, err));
     }
-    Atoll__Ha__V1__AddResourceRequest request = pb_ha_add_resource_request();
+    auto request = pb_ha_add_resource_request();
     request.sid = atl_arena_format(call->arena, "vm:%" PRIu32, guest->vmid);
     pb_ha_add_resource_request_set_failback(&request, false);
     pb_ha_add_resource_request_set_auto_rebalance(&request, false);

@@ -29,7 +29,7 @@ enum atl_code node_proof_run_task(struct atl_oneshot *call, const struct atl_rpc
 Atoll__Cluster__V1__ProofNodeRequest *node_proof_node_request(struct atl_oneshot *call, const char *node,
                                                               uint32_t vmid)
 {
-    Atoll__Cluster__V1__ProofNodeRequest *request = pb_cluster_proof_node_request_new(call->arena);
+    auto request = pb_cluster_proof_node_request_new(call->arena);
     pb_cluster_proof_node_request_set_node(request, node);
     if (vmid != 0)
         pb_cluster_proof_node_request_set_vmid(request, vmid);
@@ -40,7 +40,7 @@ enum atl_code node_proof_probe(struct atl_oneshot *call, const char *node, const
                                const char *address, const char **ret_text, struct atl_error *err)
 {
     const Atoll__Cluster__V1__ProofOutput *output = NULL;
-    Atoll__Cluster__V1__ProofMeasurement request = pb_cluster_proof_measurement();
+    auto request = pb_cluster_proof_measurement();
     pb_cluster_proof_measurement_set_node(&request, node);
     pb_cluster_proof_measurement_set_what(&request, what);
     pb_cluster_proof_measurement_set_address(&request, address);
@@ -68,7 +68,7 @@ static enum atl_code create_container(struct node_proof *proof, const struct atl
                                       const char *images, struct atl_error *err)
 {
     struct atl_arena *arena = proof->call->arena;
-    Atoll__Lxc__V1__Config ct = pb_lxc_config();
+    auto ct = pb_lxc_config();
     pb_lxc_config_set_description(&ct, node_proof_description(proof->call, guest->vmid));
     pb_lxc_config_set_hostname(&ct, "proof");
     pb_lxc_config_set_memory(&ct, NODE_PROOF_GUEST_MIB);
@@ -90,7 +90,7 @@ static Atoll__Qemu__V1__Drive *add_disk(const struct node_proof *proof, Atoll__Q
                                         uint32_t size_mib)
 {
     struct atl_arena *arena = proof->call->arena;
-    Atoll__Qemu__V1__VirtioSlot *slot = pb_qemu_virtio_slot_new(arena);
+    auto slot = pb_qemu_virtio_slot_new(arena);
     slot->index = (uint32_t)vm->n_virtio;
     slot->value = pb_qemu_drive_new(arena);
     slot->value->file = new_volume(proof, size_mib);
@@ -101,7 +101,7 @@ static Atoll__Qemu__V1__Drive *add_disk(const struct node_proof *proof, Atoll__Q
 
 static void add_network_card(Atoll__Qemu__V1__Config *vm, const char *bridge, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__NetSlot *slot = pb_qemu_net_slot_new(arena);
+    auto slot = pb_qemu_net_slot_new(arena);
     slot->value = pb_qemu_net_new(arena);
     pb_qemu_net_set_model(slot->value, "virtio");
     pb_qemu_net_set_bridge(slot->value, bridge);
@@ -112,7 +112,7 @@ static void add_network_card(Atoll__Qemu__V1__Config *vm, const char *bridge, st
 /* Returns the settings of a VM without disks and network. */
 static Atoll__Qemu__V1__Config *new_vm(const char *description, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__Config *vm = pb_qemu_config_new(arena);
+    auto vm = pb_qemu_config_new(arena);
     pb_qemu_config_set_description(vm, description);
     pb_qemu_config_set_name(vm, "proof");
     pb_qemu_config_set_cores(vm, 1);
@@ -124,7 +124,7 @@ static Atoll__Qemu__V1__Config *new_vm(const char *description, struct atl_arena
     vm->machine = pb_qemu_machine_new(arena);
     pb_qemu_machine_set_type(vm->machine, "q35");
 
-    Atoll__Qemu__V1__SerialSlot *serial = pb_qemu_serial_slot_new(arena);
+    auto serial = pb_qemu_serial_slot_new(arena);
     pb_qemu_serial_slot_set_value(serial, "socket");
     pb_qemu_config_add_serial(vm, arena, NULL, serial);
     return vm;

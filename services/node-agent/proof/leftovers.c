@@ -49,7 +49,7 @@ static enum atl_code leave_ha(struct atl_oneshot *call, uint32_t vmid, struct at
     ATL_TRY(atl_oneshot_read(call, "ha/resources.cfg", &record, err));
     if (strstr(record.bytes, sid + strlen("vm:")) == NULL)
         return ATL_OK;
-    Atoll__Ha__V1__RemoveResourceRequest request = pb_ha_remove_resource_request();
+    auto request = pb_ha_remove_resource_request();
     pb_ha_remove_resource_request_set_sid(&request, sid);
     const enum atl_code code = ATL_CALL(node_client(call), ha_v1_Ha_RemoveResource, &request, NULL, err);
     return code == ATL_E_ABSENT ? ATL_OK : code;
@@ -114,7 +114,7 @@ static enum atl_code remove_volumes(struct atl_oneshot *call, const struct place
                                     struct atl_error *err)
 {
     const Atoll__Storage__V1__ListContentReply *volumes = NULL;
-    Atoll__Storage__V1__ListContentRequest query = pb_storage_list_content_request();
+    auto query = pb_storage_list_content_request();
     pb_storage_list_content_request_set_node(&query, place->node);
     pb_storage_list_content_request_set_storage(&query, place->storage);
     pb_storage_list_content_request_set_vmid(&query, vmid);
@@ -128,7 +128,7 @@ static enum atl_code remove_volumes(struct atl_oneshot *call, const struct place
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
 
-    Atoll__Storage__V1__DeleteVolumeRequest request = pb_storage_delete_volume_request();
+    auto request = pb_storage_delete_volume_request();
     request.node = query.node;
     request.storage = query.storage;
     pb_storage_delete_volume_request_set_for_good(&request, true);

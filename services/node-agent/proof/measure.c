@@ -51,7 +51,7 @@ static enum atl_code measure_disk(struct atl_oneshot *call, const Atoll__Cluster
 {
     const struct atl_client *client = node_client(call);
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     if (in->storage == NULL)
         return atl_fail(err, ATL_E_INVALID, "storage", "the measurement of a disk needs a storage");
     pb_storage_alloc_request_set_storage(&request, in->storage);
@@ -63,7 +63,7 @@ static enum atl_code measure_disk(struct atl_oneshot *call, const Atoll__Cluster
     ATL_TRY(ATL_CALL(client, storage_v1_Volumes_Alloc, &request, &volume, err));
 
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    Atoll__Storage__V1__PathRequest hold = pb_storage_path_request();
+    auto hold = pb_storage_path_request();
     hold.volid = volume->volid;
     pb_storage_path_request_set_holder_pid(&hold, (uint32_t)getpid());
     enum atl_code code = ATL_CALL(client, storage_v1_Volumes_Prepare, &hold, &info, err);
@@ -71,7 +71,7 @@ static enum atl_code measure_disk(struct atl_oneshot *call, const Atoll__Cluster
         code = run_script(call, NODE_PROOF_DISK, "T=$1 S=/proc/self/fd/3", info->path, ret_text, err);
 
     struct atl_error ignored = {0};
-    Atoll__Storage__V1__FreeRequest removal = pb_storage_free_request();
+    auto removal = pb_storage_free_request();
     removal.volid = volume->volid;
     (void)!ATL_CALL(client, storage_v1_Volumes_Release, &hold, NULL, &ignored);
     (void)!ATL_CALL(client, storage_v1_Volumes_Free, &removal, NULL, &ignored);
@@ -154,7 +154,7 @@ static enum atl_code measure_host(struct atl_oneshot *call, const Atoll__Cluster
                    {"guest-network", NODE_PROOF_SEND_TO_GUEST},
                    {"ports", NODE_PROOF_PORTS}};
     const struct script *found = ATL_FIND(scripts, ATL_COUNT(scripts), what, in->what);
-    Atoll__Cluster__V1__ProofOutput *reply = pb_cluster_proof_output_new(call->arena);
+    auto reply = pb_cluster_proof_output_new(call->arena);
     call->output = &reply->base;
     if (found != NULL) /* the ip of busybox cannot create a pair of links */
         return run_script(

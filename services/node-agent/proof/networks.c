@@ -38,7 +38,7 @@ static void test_guest_networks(struct node_proof *proof)
     struct atl_error error = {0};
     struct atl_list reported = {0};
     const Atoll__Sdn__V1__CheckReply *probes = NULL;
-    Atoll__Sdn__V1__CheckRequest request = pb_sdn_check_request();
+    auto request = pb_sdn_check_request();
     pb_sdn_check_request_set_bridges(&request, true);
     if (ATL_CALL(node_client(proof->call), sdn_v1_Sdn_Check, &request, &probes, &error) != ATL_OK) {
         node_proof_report(proof, node_proof_check(proof, "reach"), "step-failed", error.text);

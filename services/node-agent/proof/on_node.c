@@ -73,11 +73,11 @@ static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluste
                                    struct atl_error *err)
 {
     const Atoll__Node__V1__GetStatusReply *status = NULL;
-    Atoll__Node__V1__GetStatusRequest request = pb_node_get_status_request();
+    auto request = pb_node_get_status_request();
     pb_node_get_status_request_set_node(&request, call->node);
     ATL_TRY(ATL_CALL(node_client(call), node_v1_Nodes_GetStatus, &request, &status, err));
     const char *maker = read_line(call, "/sys/class/dmi/id/sys_vendor");
-    Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(call->arena);
+    auto node = pb_cluster_proof_node_new(call->arena);
     pb_cluster_proof_node_set_node(node, call->node);
     if (maker[0] != '\0')
         node->machine =
@@ -97,7 +97,7 @@ enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id,
                                           atl_ns timeout, char **ret_output, struct atl_error *err)
 {
     const Atoll__Local__V1__Entrance *entrance = NULL;
-    Atoll__Local__V1__ExecRequest request = pb_local_exec_request();
+    auto request = pb_local_exec_request();
     pb_local_exec_request_set_vmid(&request, id);
     ATL_TRY(ATL_CALL(node_client(call), local_v1_Lxc_Exec, &request, &entrance, err));
     const struct atl_lxc_attach attach = {.lxc_path = entrance->lxc_path,
@@ -112,7 +112,7 @@ enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id,
 static enum atl_code run_in_container(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofScript *in,
                                       struct atl_error *err)
 {
-    Atoll__Cluster__V1__ProofOutput *reply = pb_cluster_proof_output_new(call->arena);
+    auto reply = pb_cluster_proof_output_new(call->arena);
     call->output = &reply->base;
     return node_proof_run_in_container(call, in->vmid, in->script, TOOL_TIMEOUT, &reply->text, err);
 }

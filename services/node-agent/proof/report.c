@@ -9,7 +9,7 @@ enum { DETAIL_MAX = 300 }; /* the whole result is one file of the tree */
 Atoll__Cluster__V1__ProofCheck *node_proof_check(const struct node_proof *proof, const char *name)
 {
     const Atoll__Cluster__V1__ProofStep *step = proof->step;
-    Atoll__Cluster__V1__ProofCheck *check = pb_cluster_proof_check_new(proof->call->arena);
+    auto check = pb_cluster_proof_check_new(proof->call->arena);
     pb_cluster_proof_check_set_name(check, name);
     check->area = step->area;
     check->node = step->node;

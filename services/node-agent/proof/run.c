@@ -84,7 +84,7 @@ static enum atl_code is_id_free(struct atl_oneshot *call,
                                 bool *ret_is_free, struct atl_error *err)
 {
     const Atoll__Storage__V1__ListIdsReply *found = NULL;
-    Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();
+    auto request = pb_storage_find_remains_request();
     struct atl_file record;
     *ret_is_free = false;
     for (size_t i = 0; i < guests->n_entry; i++)
@@ -126,7 +126,7 @@ static enum atl_code choose_ids(struct run *run, struct atl_error *err)
 
 static Atoll__Cluster__V1__Proof *begin_result(struct atl_oneshot *call, const struct node_proof_facts *facts)
 {
-    Atoll__Cluster__V1__Proof *result = pb_cluster_proof_new(call->arena);
+    auto result = pb_cluster_proof_new(call->arena);
     pb_cluster_proof_set_state(result, "running");
     pb_cluster_proof_set_started(result, atl_clock_wall_seconds());
     pb_cluster_proof_set_version(result, atl_version());
@@ -277,7 +277,7 @@ static enum atl_code run_locked(struct atl_oneshot *call, const Atoll__Cluster__
 static enum atl_code prove(struct atl_oneshot *call, const Atoll__Cluster__V1__ProveRequest *in,
                            struct atl_error *err)
 {
-    Atoll__Node__V1__HostRequest request = pb_node_host_request();
+    auto request = pb_node_host_request();
     pb_node_host_request_set_node(&request, call->node);
     const enum atl_code code = run_locked(call, in, err);
     (void)!atl_oneshot_call(call, &atl_rpc_cluster_v1_Proofs_Tidy, &request.base, NULL,

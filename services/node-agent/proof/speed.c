@@ -12,7 +12,7 @@ static enum atl_code measure(struct node_proof *proof, const char *what, const c
                              struct atl_error *err)
 {
     const Atoll__Cluster__V1__ProofOutput *output = NULL;
-    Atoll__Cluster__V1__ProofMeasurement request = pb_cluster_proof_measurement();
+    auto request = pb_cluster_proof_measurement();
     pb_cluster_proof_measurement_set_node(&request, proof->step->node);
     pb_cluster_proof_measurement_set_what(&request, what);
     pb_cluster_proof_measurement_set_vmid(&request, proof->vmid);

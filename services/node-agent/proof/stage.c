@@ -63,7 +63,7 @@ static enum atl_code set_networks(struct atl_oneshot *call, const Atoll__Recover
 static enum atl_code check_container(struct atl_oneshot *call, const Atoll__Recovery__V1__Script *in,
                                      struct atl_error *err)
 {
-    Atoll__Recovery__V1__ScriptOutput *reply = pb_recovery_script_output_new(call->arena);
+    auto reply = pb_recovery_script_output_new(call->arena);
     call->output = &reply->base;
     return node_proof_run_in_container(call, in->vmid, in->text, 30 * ATL_SECOND, &reply->text, err);
 }

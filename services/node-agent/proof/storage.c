@@ -122,7 +122,7 @@ static enum atl_code clone_guest(struct trial *trial, struct atl_error *err)
 /* It sends no report, prunes nothing, and does not wait long behind another backup. */
 static enum atl_code back_up(struct trial *trial, struct atl_error *err)
 {
-    Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
+    auto options = pb_backup_vzdump_options();
     options.vmid = atl_arena_format(trial->call->arena, "%" PRIu32, trial->guest.vmid);
     options.storage = trial->step->backup;
     pb_backup_vzdump_options_set_mode(&options, "snapshot");
@@ -135,7 +135,7 @@ static enum atl_code back_up(struct trial *trial, struct atl_error *err)
     pb_backup_vzdump_options_set_notes_template(&options,
                                                 node_proof_description(trial->call, trial->guest.vmid));
 
-    Atoll__Backup__V1__VzdumpRequest request = pb_backup_vzdump_request();
+    auto request = pb_backup_vzdump_request();
     pb_backup_vzdump_request_set_node(&request, trial->guest.node);
     request.settings = pb_backup_vzdump_settings_new(trial->call->arena);
     request.settings->options = &options;

@@ -72,7 +72,7 @@ static enum atl_code get_config(struct atl_oneshot *call, const Atoll__Node__V1_
     struct config_file config;
     ATL_TRY(read_file(call, in->node, &config, err));
     warn_about_unused(call, &config);
-    Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(call->arena);
+    auto reply = pb_node_get_config_reply_new(call->arena);
     reply->config = (void *)config.sections[0].message;
     reply->digest = node_digest(call, config.file.bytes);
     const char *notes = reply->config->description ?: "";

@@ -19,7 +19,7 @@
 static enum atl_code get_hosts(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                struct atl_error *err)
 {
-    Atoll__Node__V1__GetHostsReply *reply = pb_node_get_hosts_reply_new(call->arena);
+    auto reply = pb_node_get_hosts_reply_new(call->arena);
     ATL_TRY(node_read_file(call, HOSTS_FILE, &reply->data, err));
     reply->digest = node_digest(call, reply->data);
     call->output = &reply->base;

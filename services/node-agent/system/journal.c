@@ -197,7 +197,7 @@ static enum atl_code get_journal(struct atl_oneshot *call, const Atoll__Node__V1
     ATL_TRY(open_journal(call, in, &journal, err));
     ATL_TRY(seek_start(journal, in, is_forward, err));
 
-    Atoll__Node__V1__JournalReply *reply = pb_node_journal_reply_new(call->arena);
+    auto reply = pb_node_journal_reply_new(call->arena);
     read_lines(call, journal, in, is_forward, reply);
     for (size_t i = 0; !is_forward && i < reply->n_line / 2; i++) {
         char *line = reply->line[i];
@@ -232,7 +232,7 @@ static enum atl_code get_syslog(struct atl_oneshot *call, const Atoll__Node__V1_
                                 struct atl_error *err)
 {
     JOURNAL_AT_EXIT sd_journal *journal = NULL;
-    Atoll__Node__V1__JournalRequest filter = pb_node_journal_request();
+    auto filter = pb_node_journal_request();
     filter.unit = in->service;
     filter.has_until = in->until != NULL;
     ATL_TRY(parse_local_time(in->since, "since", &filter.since, err));
@@ -242,13 +242,13 @@ static enum atl_code get_syslog(struct atl_oneshot *call, const Atoll__Node__V1_
 
     size_t limit = in->has_limit ? (size_t)in->limit : SYSLOG_DEFAULT_LINES;
     limit = limit > 0 && limit < LINES_MAX ? limit : LINES_MAX;
-    Atoll__Node__V1__SyslogReply *reply = pb_node_syslog_reply_new(call->arena);
+    auto reply = pb_node_syslog_reply_new(call->arena);
     const struct atl_wait wait = atl_wait_begin(SCAN_TIMEOUT, 0);
     size_t capacity = 0;
     while (!atl_wait_is_over(&wait) && step(journal, &filter, true)) {
         if (reply->total++ < in->start || reply->n_entry >= limit)
             continue;
-        Atoll__Node__V1__SyslogLine *line = pb_node_syslog_line_new(call->arena);
+        auto line = pb_node_syslog_line_new(call->arena);
         pb_node_syslog_line_set_n(line, reply->total);
         line->t = format_entry(call, journal, &filter);
         pb_node_syslog_reply_add_entry(reply, call->arena, &capacity, line);

@@ -134,7 +134,7 @@ static enum atl_code announce_updates(struct atl_oneshot *call, const Atoll__Nod
     if (!has_news)
         return ATL_OK;
 
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     message.id = atl_arena_format(call->arena, "updates %s", node_digest(call, lines.data));
     message.type = atl_arena_strdup(call->arena, "package-updates");
     message.severity = atl_arena_strdup(call->arena, "info");

@@ -15,7 +15,7 @@ static enum atl_code reach_peer(struct atl_oneshot *call, const Atoll__Recovery_
 
     struct node_response response;
     struct atl_error why = {0};
-    Atoll__Recovery__V1__ReachReply *reply = pb_recovery_reach_reply_new(call->arena);
+    auto reply = pb_recovery_reach_reply_new(call->arena);
     reply->reached = node_run_transfer(transfer, call->arena, &response, &why) == ATL_OK;
     pb_recovery_reach_reply_copy_error(reply, call->arena, reply->reached ? NULL : why.text);
     call->output = &reply->base;

@@ -55,7 +55,7 @@ static const char *read_codename(struct atl_oneshot *call)
 static void add_warning(struct atl_oneshot *call, struct survey *survey, char *path, size_t index,
                         const char *property, const char *message)
 {
-    Atoll__Node__V1__RepositoryInfo *info = pb_node_repository_info_new(call->arena);
+    auto info = pb_node_repository_info_new(call->arena);
     info->path = path;
     info->index = atl_arena_format(call->arena, "%zu", index);
     info->property = atl_arena_strdup(call->arena, property);
@@ -91,7 +91,7 @@ static void add_file(struct atl_oneshot *call, struct survey *survey, char *path
         return;
     if (node_read_file(call, path, &text, &error) != ATL_OK ||
         node_parse_sources(text, is_deb822, call->arena, sources, &error) != ATL_OK) {
-        Atoll__Node__V1__RepositoryError *row = pb_node_repository_error_new(call->arena);
+        auto row = pb_node_repository_error_new(call->arena);
         row->path = path;
         row->error = atl_arena_strdup(call->arena, error.text);
         pb_node_repositories_add_errors(survey->reply, call->arena, NULL, row);
@@ -99,7 +99,7 @@ static void add_file(struct atl_oneshot *call, struct survey *survey, char *path
     }
 
     uint8_t digest[SHA256_DIGEST_LENGTH];
-    Atoll__Node__V1__RepositoryFile *file = pb_node_repository_file_new(call->arena);
+    auto file = pb_node_repository_file_new(call->arena);
     file->path = path;
     file->file_type = atl_arena_strdup(call->arena, is_deb822 ? "sources" : "list");
     (void)SHA256((const uint8_t *)text, strlen(text), digest);
@@ -162,7 +162,7 @@ static struct survey read_all(struct atl_oneshot *call)
         const Atoll__Node__V1__Repository *found = find_suite(
             call, &survey, atl_arena_format(call->arena, "%s%s", survey.codename, standards[i].suffix),
             standards[i].component, &position);
-        Atoll__Node__V1__StandardRepository *row = pb_node_standard_repository_new(call->arena);
+        auto row = pb_node_standard_repository_new(call->arena);
         row->handle = atl_arena_strdup(call->arena, standards[i].handle);
         row->name = atl_arena_strdup(call->arena, standards[i].name);
         if (found != NULL)

@@ -62,7 +62,7 @@ enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit, enum
 static Atoll__Node__V1__Service *describe(struct atl_oneshot *call, const struct node_service *service)
 {
     const struct node_service *own = node_resolve_service(service);
-    Atoll__Node__V1__Service *row = pb_node_service_new(call->arena);
+    auto row = pb_node_service_new(call->arena);
     row->service = row->name = atl_arena_strdup(call->arena, service->name);
     row->desc = atl_arena_strdup(call->arena, own->description);
     row->state = row->active_state = row->unit_state = atl_arena_strdup(call->arena, "unknown");
@@ -74,7 +74,7 @@ static Atoll__Node__V1__Service *describe(struct atl_oneshot *call, const struct
 
 Atoll__Node__V1__ServiceList *node_list_services(struct atl_oneshot *call)
 {
-    Atoll__Node__V1__ServiceList *list = pb_node_service_list_new(call->arena);
+    auto list = pb_node_service_list_new(call->arena);
     for (const struct node_service *service = node_services; service->name != NULL; service++)
         pb_node_service_list_add_entry(list, call->arena, NULL, describe(call, service));
     return list;

@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0 || size > 4096)
         return 0;
     char *text = atl_arena_strndup(&arena, (const char *)data, size);
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     struct atl_objects entries;
     message.title = message.hostname = text;
     pb_notification_message_set_severity(&message, "error");

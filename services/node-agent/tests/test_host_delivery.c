@@ -9,8 +9,8 @@
 static void a_rejection_counts_for_its_target_until_the_next_attempt(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Notification__V1__Queued queued = pb_notification_queued();
-    Atoll__Notification__V1__Delivery delivery = pb_notification_delivery();
+    auto queued = pb_notification_queued();
+    auto delivery = pb_notification_delivery();
     pb_notification_delivery_set_target(&delivery, "a");
     pb_notification_delivery_set_error(&delivery, "any words");
 

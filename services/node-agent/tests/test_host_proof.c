@@ -41,7 +41,7 @@ static struct node_proof_facts make_facts(unsigned int votes, struct atl_arena *
     facts.guests = decode(&atl_msg_cluster_v1_ListResourcesReply,
                           "[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"node\":\"n2\",\"vmid\":100}]", arena);
     for (size_t i = 0; i < facts.host_count; i++) {
-        Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(arena);
+        auto node = pb_cluster_proof_node_new(arena);
         pb_cluster_proof_node_set_available(node, UINT64_C(4) << 30);
         pb_cluster_proof_node_set_images(node, "/images");
         facts.hosts[i] = (struct node_proof_host){
@@ -95,7 +95,7 @@ static void test_each_subnet_gets_a_ring_of_pings(void **)
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct node_proof_facts facts = make_facts(3, &arena);
     for (size_t i = 0; i < facts.host_count; i++) {
-        Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(&arena);
+        auto node = pb_cluster_proof_node_new(&arena);
         for (size_t k = 0; k < ATL_COUNT(addresses[i]) && addresses[i][k] != NULL; k++)
             pb_cluster_proof_node_add_addresses(node, &arena, NULL, addresses[i][k]);
         facts.hosts[i].node = node;
@@ -137,7 +137,7 @@ static void test_a_figure_blames_the_right_part(void **)
                  {"clone", 900, 0, false, NULL}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
-        Atoll__Cluster__V1__ProofCheck check = pb_cluster_proof_check();
+        auto check = pb_cluster_proof_check();
         pb_cluster_proof_check_set_name(&check, cases[i].name);
         check.value = cases[i].value;
         check.host = cases[i].host;

@@ -41,7 +41,7 @@ static const char *run_round(Atoll__Cluster__V1__WarningList **stored, int64_t n
 
 static void a_warning_is_announced_when_it_begins_gets_worse_and_ends(void **)
 {
-    Atoll__Cluster__V1__WarningList *stored = pb_cluster_warning_list_new(&arena);
+    auto stored = pb_cluster_warning_list_new(&arena);
     assert_string_equal(run_round(&stored, NOW, &node_disk_failing, "warning", NULL), "u");
     assert_string_equal(run_round(&stored, NOW + 1, &node_disk_failing, "warning", NULL), "");
     assert_string_equal(run_round(&stored, NOW + 2, NULL, NULL, "disk/n1"), "");
@@ -52,7 +52,7 @@ static void a_warning_is_announced_when_it_begins_gets_worse_and_ends(void **)
 
 static void a_clock_gets_ten_minutes_to_settle(void **)
 {
-    Atoll__Cluster__V1__WarningList *stored = pb_cluster_warning_list_new(&arena);
+    auto stored = pb_cluster_warning_list_new(&arena);
     assert_string_equal(run_round(&stored, NOW, &node_clock_unsynchronized, "warning", NULL), "h");
     assert_string_equal(run_round(&stored, NOW + 300, NULL, NULL, NULL), "none");
     assert_string_equal(run_round(&stored, NOW + 600, &node_clock_unsynchronized, "warning", NULL), "h");
@@ -153,7 +153,7 @@ static const char *list_codes(const struct node_findings *findings)
 static const char *judge_hourly_sync(const char *status, const char *failure, int64_t age_s)
 {
     struct node_findings findings = {.arena = &arena, .node = "n1", .now = NOW};
-    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
+    auto sync = pb_datastore_sync();
     sync.settings = pb_datastore_sync_settings_new(&arena);
     pb_datastore_sync_settings_set_schedule(sync.settings, "hourly");
     pb_datastore_sync_set_id(&sync, "out");

@@ -51,7 +51,7 @@ static enum atl_code save_run(struct atl_oneshot *call, struct upgrade *upgrade,
 static void call_next_node(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeRun *run)
 {
     struct atl_error ignored = {0};
-    Atoll__Node__V1__HostRequest request = pb_node_host_request();
+    auto request = pb_node_host_request();
     request.node = node_find_turn(run) != NULL ? node_find_turn(run)->node : NULL;
     if (request.node != NULL)
         (void)!atl_oneshot_call_node(call, request.node, &atl_rpc_node_v1_NodeUpgrades_Resume, &request.base,
@@ -141,7 +141,7 @@ static enum atl_code prepare_restart(struct atl_oneshot *call, Atoll__Node__V1__
 static enum atl_code restart(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeNode *record,
                              struct atl_error *err)
 {
-    Atoll__Node__V1__SetPowerRequest request = pb_node_set_power_request();
+    auto request = pb_node_set_power_request();
     request.node = record->node;
     request.command = atl_arena_strdup(call->arena, "reboot");
     if (atl_clock_wall_seconds() - record->changed > NODE_RESTART_MAX_S)
@@ -217,7 +217,7 @@ static void report_stop(struct atl_oneshot *call, struct upgrade *upgrade,
                         Atoll__Node__V1__UpgradeNode *record, const char *cause)
 {
     struct atl_error why = {0};
-    Atoll__Notification__V1__Message message = pb_notification_message();
+    auto message = pb_notification_message();
     record->error = atl_arena_strdup(call->arena, cause);
     message.id = atl_arena_strdup(call->arena, call->task != NULL ? atl_task_upid(call->task) : record->upid);
     message.type = atl_arena_strdup(call->arena, "upgrade");

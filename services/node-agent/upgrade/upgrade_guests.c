@@ -64,8 +64,8 @@ enum atl_code node_note_guests(struct atl_oneshot *call, Atoll__Node__V1__Upgrad
 static enum atl_code migrate(struct atl_oneshot *call, const Atoll__Cluster__V1__ResourcesRow *guest,
                              const char *target, struct atl_error *err)
 {
-    Atoll__Qemu__V1__MigrateRequest vm = pb_qemu_migrate_request();
-    Atoll__Lxc__V1__MigrateRequest container = pb_lxc_migrate_request();
+    auto vm = pb_qemu_migrate_request();
+    auto container = pb_lxc_migrate_request();
     struct atl_error why = {0};
     const void *output = NULL;
     bool is_vm = strcmp(guest->type, "qemu") == 0;
@@ -88,7 +88,7 @@ static enum atl_code migrate(struct atl_oneshot *call, const Atoll__Cluster__V1_
 static enum atl_code set_maintenance(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeNode *record,
                                      bool is_on, struct atl_error *err)
 {
-    Atoll__Ha__V1__NodeRequest request = pb_ha_node_request();
+    auto request = pb_ha_node_request();
     request.node = record->node;
     if (!record->maintenance)
         return ATL_OK;

@@ -26,7 +26,7 @@ struct listing {
 static Atoll__Sdn__V1__AddressRow *add_row(struct listing *listing, const struct sdn_subnet *subnet,
                                            const char *address)
 {
-    Atoll__Sdn__V1__AddressRow *row = pb_sdn_address_row_new(listing->arena);
+    auto row = pb_sdn_address_row_new(listing->arena);
     pb_sdn_address_row_set_ip(row, address);
     pb_sdn_address_row_set_zone(row, subnet->zone->id);
     pb_sdn_address_row_set_vnet(row, subnet->vnet);

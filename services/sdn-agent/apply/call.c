@@ -35,7 +35,7 @@ void sdn_call_log(struct sdn_call *call, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    Atoll__Network__V1__RootReply reply = pb_network_root_reply();
+    auto reply = pb_network_root_reply();
     reply.log = line;
     send_reply(call, &reply);
 }
@@ -106,7 +106,7 @@ void sdn_call_serve(struct sdn_call *call)
     (void)setsockopt(call->connection, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     (void)setsockopt(call->connection, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     struct atl_error err = {0};
-    Atoll__Network__V1__RootReply reply = pb_network_root_reply();
+    auto reply = pb_network_root_reply();
     pb_network_root_reply_set_code(&reply, run_request(call, &err));
     if (reply.code != ATL_OK) {
         reply.field = err.field;

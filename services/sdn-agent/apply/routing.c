@@ -182,7 +182,7 @@ enum atl_code sdn_verb_routing_query(struct sdn_call *call, const ProtobufCMessa
 {
     const Atoll__Sdn__V1__RoutingQuery *query = (const void *)input;
     const char *subject = query->subject;
-    Atoll__Sdn__V1__RoutingAnswer *answer = pb_sdn_routing_answer_new(call->arena);
+    auto answer = pb_sdn_routing_answer_new(call->arena);
     call->result = &answer->base;
     if (strcmp(subject, "vnet-hosts") == 0)
         return ask(call,

@@ -248,7 +248,7 @@ static void show_others(Atoll__Network__V1__Interface *out, const struct sdn_ifa
 static Atoll__Network__V1__Interface *show_interface(const char *name, const struct sdn_iface *iface,
                                                      const struct sdn_link *link, struct atl_arena *arena)
 {
-    Atoll__Network__V1__Interface *out = pb_network_interface_new(arena);
+    auto out = pb_network_interface_new(arena);
     out->iface = atl_arena_copy_text(arena, name);
     out->type = atl_arena_copy_text(arena, sdn_show_type(name, iface, link));
     out->families = atl_arena_array(arena, char *, 2);

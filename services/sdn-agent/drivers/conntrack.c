@@ -55,7 +55,7 @@ static bool is_portable(const struct nf_conntrack *entry)
 
 static Atoll__Network__V1__Flow *read_entry(const struct nf_conntrack *entry, struct atl_arena *arena)
 {
-    Atoll__Network__V1__Flow *row = pb_network_flow_new(arena);
+    auto row = pb_network_flow_new(arena);
     const bool is_ipv6 = nfct_get_attr_u8(entry, ATTR_L3PROTO) == AF_INET6;
     ProtobufCBinaryData *const addresses[] = {&row->source, &row->dest};
     for (size_t i = 0; i < ATL_COUNT(addresses); i++) {

@@ -159,7 +159,7 @@ static void load_module(struct sdn_firewall *firewall)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn *sdn = firewall->sdn;
-    Atoll__Network__V1__RootRequest request = pb_network_root_request();
+    auto request = pb_network_root_request();
     if (firewall->modules != NULL || atl_loop_now(sdn->loop) < firewall->modules_due)
         return;
     firewall->modules_due = atl_loop_now(sdn->loop) + MODULES_PERIOD;

@@ -284,7 +284,7 @@ static void answer_lines(struct atl_request *request, char *text, const char *st
                          const Atoll__Firewall__V1__LogFilter *filter)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Firewall__V1__Log reply = pb_firewall_log();
+    auto reply = pb_firewall_log();
     char **lines = NULL;
     size_t count = 0;
     size_t capacity = 0;
@@ -302,7 +302,7 @@ static void answer_lines(struct atl_request *request, char *text, const char *st
     const size_t first = filter->tail ? count - skipped - shown : skipped;
     capacity = 0;
     for (size_t i = first; i < first + shown; i++) {
-        Atoll__Firewall__V1__LogLine *row = pb_firewall_log_line_new(arena);
+        auto row = pb_firewall_log_line_new(arena);
         row->t = lines[i];
         row->n = i + 1;
         pb_firewall_log_add_entry(&reply, arena, &capacity, row);

@@ -64,10 +64,10 @@ static void list_macros(struct sdn_firewall *, struct atl_request *request,
                         const Atoll__Firewall__V1__ClusterRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Firewall__V1__MacroList reply = pb_firewall_macro_list();
+    auto reply = pb_firewall_macro_list();
     size_t capacity = 0;
     for (const struct sdn_fw_macro *macro = sdn_fw_macros; macro->name != NULL; macro++) {
-        Atoll__Firewall__V1__MacroRow *row = pb_firewall_macro_row_new(arena);
+        auto row = pb_firewall_macro_row_new(arena);
         pb_firewall_macro_row_set_macro(row, macro->name);
         pb_firewall_macro_row_set_descr(row, macro->rows);
         pb_firewall_macro_list_add_entry(&reply, arena, &capacity, row);
@@ -82,7 +82,7 @@ static enum atl_code answer_ruleset(struct sdn_firewall *firewall, struct atl_re
     ATL_TRY(sdn_fw_request_open(firewall, request, params, &opened, err));
 
     ATL_BUF_AT_EXIT struct atl_buf commands = {0};
-    Atoll__Firewall__V1__Ruleset reply = pb_firewall_ruleset();
+    auto reply = pb_firewall_ruleset();
     sdn_fw_ruleset_write(firewall, &commands);
     reply.text = commands.data;
     return atl_request_reply(request, &reply.base);

@@ -15,7 +15,7 @@ static void find_owners(const struct sdn_firewall *firewall, uint32_t vmid, stru
 static enum atl_code rpc_list(struct sdn_firewall *firewall, struct atl_request *request,
                               const Atoll__Network__V1__ConnectionsRequest *params, struct atl_error *err)
 {
-    Atoll__Network__V1__Connections reply = pb_network_connections();
+    auto reply = pb_network_connections();
     struct sdn_conntrack_guest guest = {0};
     find_owners(firewall, params->vmid, &guest);
     if (guest.count > 0 && sdn_conntrack_list(&guest, atl_request_arena(request), &reply, err) != ATL_OK)
@@ -26,7 +26,7 @@ static enum atl_code rpc_list(struct sdn_firewall *firewall, struct atl_request 
 static enum atl_code rpc_add(struct sdn_firewall *firewall, struct atl_request *request,
                              const Atoll__Network__V1__ConnectionsRequest *params, struct atl_error *err)
 {
-    Atoll__Network__V1__Connections reply = pb_network_connections();
+    auto reply = pb_network_connections();
     struct sdn_conntrack_guest guest = {0};
     find_owners(firewall, params->vmid, &guest);
     reply.has_left_out = true;

@@ -158,7 +158,7 @@ enum atl_code sdn_fw_rpc_explain(struct sdn_firewall *firewall, struct atl_reque
     if (ends[0].guest != NULL && ends[1].node_name == NULL && question->dest == NULL)
         resolve_receiver(&query, question->to, ends);
 
-    Atoll__Firewall__V1__Explanation answer = pb_firewall_explanation();
+    auto answer = pb_firewall_explanation();
     ATL_TRY(sdn_fw_explain(question, ends, &firewall->names, query.arena, &answer, err));
     hide_foreign_rules(&query, &answer);
     if (ends[1].node_name == NULL && strcmp(answer.verdict, "ACCEPT") == 0)

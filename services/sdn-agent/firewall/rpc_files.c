@@ -20,7 +20,7 @@ static const char *content_of(const Atoll__Firewall__V1__FileToCheck *file)
 static void add_fault(uint32_t line, const char *text, void *user)
 {
     struct check_op *op = user;
-    Atoll__Firewall__V1__FileFault *fault = pb_firewall_file_fault_new(op->arena);
+    auto fault = pb_firewall_file_fault_new(op->arena);
     pb_firewall_file_fault_set_path(fault, op->path);
     pb_firewall_file_fault_set_text(fault, text);
     fault->line = line;

@@ -186,7 +186,7 @@ struct refs {
 
 static void add_ref(struct refs *refs, bool is_set, const char *scope, const char *name, const char *comment)
 {
-    Atoll__Firewall__V1__RefRow *row = pb_firewall_ref_row_new(refs->arena);
+    auto row = pb_firewall_ref_row_new(refs->arena);
     const bool is_stored = strcmp(scope, "dc") == 0 || strcmp(scope, "guest") == 0;
     row->ref = is_stored ? atl_arena_format(refs->arena, "%s%s", is_set ? "+" : "", name)
                          : atl_arena_format(refs->arena, "+%s/%s", scope, name);

@@ -140,7 +140,7 @@ static void describe_guest(struct report *report)
         if (plugged != NULL)
             *port = *plugged;
         port->has_firewall = sdn_fw_covers_port(report->opened.file, port, sdn_stored_format(sdn));
-        Atoll__Firewall__V1__InterfaceStatus *row = pb_firewall_interface_status_new(report->arena);
+        auto row = pb_firewall_interface_status_new(report->arena);
         row->name = atl_arena_format(report->arena, "net%" PRIu32, port->nic);
         row->firewall = port->has_firewall;
         for (enum sdn_fw_direction direction = SDN_FW_IN; direction <= SDN_FW_OUT && port->has_firewall;

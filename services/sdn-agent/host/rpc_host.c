@@ -201,8 +201,8 @@ static enum atl_code check_networks(struct sdn *sdn, const Atoll__Network__V1__S
 static void stage(struct sdn *sdn, struct atl_request *request, const char *action,
                   const Atoll__Network__V1__SetRequest *params)
 {
-    Atoll__Network__V1__StageInterface change = pb_network_stage_interface();
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto change = pb_network_stage_interface();
+    auto root = pb_network_root_request();
     struct atl_error err = {0};
     if (is_for_other_node(sdn, request, params->node) ||
         is_refused(request, check_networks(sdn, params->settings, &err), &err))
@@ -241,7 +241,7 @@ void sdn_host_rpc_revert(struct sdn *sdn, struct atl_request *request,
                          const Atoll__Network__V1__NodeRequest *in)
 {
     Atoll__Network__V1__NodeRequest params = *in;
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto root = pb_network_root_request();
     root.revert_staged = &params;
     if (!is_for_other_node(sdn, request, params.node))
         relay_request(sdn, request, &root, NULL);
@@ -251,7 +251,7 @@ void sdn_host_rpc_status(struct sdn *sdn, struct atl_request *request,
                          const Atoll__Network__V1__NodeRequest *in)
 {
     Atoll__Network__V1__NodeRequest params = *in;
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto root = pb_network_root_request();
     root.show_change = &params;
     if (!is_for_other_node(sdn, request, params.node))
         relay_request(sdn, request, &root, &atl_msg_network_v1_ChangeStatus);
@@ -261,7 +261,7 @@ void sdn_host_rpc_uplink(struct sdn *sdn, struct atl_request *request,
                          const Atoll__Network__V1__UplinkRequest *in)
 {
     Atoll__Network__V1__UplinkRequest params = *in;
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto root = pb_network_root_request();
     root.show_uplink = &params;
     if (!is_for_other_node(sdn, request, params.node))
         relay_request(sdn, request, &root, &atl_msg_network_v1_UplinkPlan);
@@ -272,7 +272,7 @@ void sdn_host_rpc_uplink(struct sdn *sdn, struct atl_request *request,
 static void start_task(const struct sdn *sdn, struct atl_request *request,
                        Atoll__Network__V1__ApplyChange *change)
 {
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto root = pb_network_root_request();
     pb_network_apply_change_set_is_forwarded(change, atl_request_principal(request)->node != NULL);
     root.apply_change = change;
     atl_task_reply(sdn->tasks, request,
@@ -308,7 +308,7 @@ static void use_uplink_plan(const struct relay *relay, const ProtobufCMessage *r
 void sdn_host_rpc_apply(struct sdn *sdn, struct atl_request *request,
                         const Atoll__Network__V1__ApplyRequest *params)
 {
-    Atoll__Network__V1__ApplyChange change = pb_network_apply_change();
+    auto change = pb_network_apply_change();
     struct atl_error err = {0};
     if (is_for_other_node(sdn, request, params->node) ||
         is_refused(request, check_removed_bridges(sdn, atl_request_arena(request), &err), &err))
@@ -323,8 +323,8 @@ void sdn_host_rpc_bridge_uplink(struct sdn *sdn, struct atl_request *request,
                                 const Atoll__Network__V1__BridgeUplinkRequest *params)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Network__V1__ApplyChange *change = pb_network_apply_change_new(arena);
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto change = pb_network_apply_change_new(arena);
+    auto root = pb_network_root_request();
     if (is_for_other_node(sdn, request, params->node))
         return;
     change->uplink = root.show_uplink = pb_network_uplink_request_new(arena);
@@ -341,8 +341,8 @@ void sdn_host_rpc_bridge_uplink(struct sdn *sdn, struct atl_request *request,
 
 static void decide(struct sdn *sdn, struct atl_request *request, const char *order, const char *client)
 {
-    Atoll__Network__V1__DecideChange decision = pb_network_decide_change();
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto decision = pb_network_decide_change();
+    auto root = pb_network_root_request();
     pb_network_decide_change_set_order(&decision, order);
     pb_network_decide_change_set_client_address(&decision, client);
     root.decide_change = &decision;

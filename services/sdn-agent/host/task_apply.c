@@ -33,8 +33,8 @@ static bool has_ended(void *user)
 
 static enum atl_code ask_for_rollback(struct atl_task *task, struct atl_error *err)
 {
-    Atoll__Network__V1__DecideChange decision = pb_network_decide_change();
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto decision = pb_network_decide_change();
+    auto root = pb_network_root_request();
     pb_network_decide_change_set_order(&decision, "rollback");
     root.decide_change = &decision;
     const struct sdn_apply_options options = {

@@ -43,7 +43,7 @@ void sdn_host_list_vnets(struct sdn *sdn, struct atl_request *request, Atoll__Ne
         const Atoll__Sdn__V1__Zone *zone = sdn_config_zone(config, vnet->zone);
         if (zone == NULL || !sdn_zone_has_node(zone, sdn->node) || !may_use(sdn, request, vnet->zone, name))
             continue;
-        Atoll__Network__V1__Interface *entry = pb_network_interface_new(arena);
+        auto entry = pb_network_interface_new(arena);
         pb_network_interface_set_iface(entry, name);
         pb_network_interface_set_type(entry, "vnet");
         pb_network_interface_set_method(entry, "manual");

@@ -70,8 +70,8 @@ static void call_switch(struct sdn_port_op *op, struct sdn_port_step *step)
 {
     const struct sdn_port *port = current_port(op);
     const struct sdn *sdn = op->keeper->sdn;
-    Atoll__Network__V1__RootRequest request = pb_network_root_request();
-    Atoll__Network__V1__SwitchPort change = pb_network_switch_port();
+    auto request = pb_network_root_request();
+    auto change = pb_network_switch_port();
     request.switch_port = &change;
     change.name = step->name;
     if (step->action == SDN_PORT_JOIN_SWITCH) {
@@ -238,7 +238,7 @@ static void handle_own_failure(struct sdn_port_op *op)
 
 static void answer_request(struct sdn_port_op *op)
 {
-    Atoll__Network__V1__PortsReply reply = pb_network_ports_reply();
+    auto reply = pb_network_ports_reply();
     struct atl_error error = {0};
     if (op->error.code == ATL_OK) {
         reply.bridge_mtu = op->bridge_mtus;
@@ -387,7 +387,7 @@ static void on_revision(const struct atl_reply *reply, void *user)
 
 static void ask_for_revision(struct sdn_port_op *op)
 {
-    Atoll__Store__V1__ListRequest list = pb_store_list_request();
+    auto list = pb_store_list_request();
     const struct atl_call_options options = {.deadline = RETRY_AFTER};
     if (op->job != SDN_JOB_PLUG)
         return;

@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)sdn_frr_may_replace(text);
     (void)sdn_frr_daemons(text, "\nrouter bgp 1\n", &arena);
 
-    Atoll__Sdn__V1__ProbeRequest request = pb_sdn_probe_request();
+    auto request = pb_sdn_probe_request();
     pb_sdn_probe_request_add_nodes(&request, &arena, NULL, "n1");
     pb_sdn_probe_request_add_nodes(&request, &arena, NULL, "n2");
     struct sdn_probe probe = sdn_probe_begin(&config, &request, "n1", &arena);

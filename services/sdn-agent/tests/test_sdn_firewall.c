@@ -261,7 +261,7 @@ static void test_a_new_rule_without_enable_is_on_if_it_refuses(void **)
     } cases[] = {
         {"in", "DROP", true}, {"out", "REJECT", true}, {"in", "ACCEPT", false}, {"group", "drop", false}};
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
-        Atoll__Firewall__V1__Rule rule = pb_firewall_rule();
+        auto rule = pb_firewall_rule();
         const struct sdn_fw_params params = {.rule = &rule};
         pb_firewall_rule_set_type(&rule, cases[i].type);
         pb_firewall_rule_set_action(&rule, cases[i].action);

@@ -74,12 +74,12 @@ static struct sdn_network make_kernel(struct atl_arena *arena)
 /* In each WireGuard fabric, n1 and n2 have published a key. */
 static void add_keys(const struct sdn_config *config, struct sdn_node_facts *facts, struct atl_arena *arena)
 {
-    Atoll__Sdn__V1__FabricKeys *published = pb_sdn_fabric_keys_new(arena);
+    auto published = pb_sdn_fabric_keys_new(arena);
     for (size_t i = 0; i < config->files[SDN_FABRICS].count; i++) {
         const Atoll__Sdn__V1__Fabric *fabric = sdn_config_at(config, SDN_FABRICS, i);
         const struct atl_cidr network = atl_cidr_of(fabric->settings->ip_prefix);
         for (uint8_t k = 1; k <= 2 && sdn_fabric_is_wireguard(fabric) && network.text[0] != '\0'; k++) {
-            Atoll__Sdn__V1__FabricKey *key = pb_sdn_fabric_key_new(arena);
+            auto key = pb_sdn_fabric_key_new(arena);
             uint8_t *bytes = atl_arena_alloc(arena, SDN_KEY_BYTES);
             bytes[0] = k;
             key->fabric = fabric->id;

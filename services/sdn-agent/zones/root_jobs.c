@@ -52,8 +52,8 @@ void sdn_root_jobs_update(struct sdn_zones *zones, bool retries)
     /* Before the first apply, there is nothing to set up and nothing to remove. */
     if (wanted->routing == NULL || zones->last->snapshot->version == 0)
         return;
-    Atoll__Network__V1__RootRequest routing = pb_network_root_request();
-    Atoll__Network__V1__RootRequest uplinks = pb_network_root_request();
+    auto routing = pb_network_root_request();
+    auto uplinks = pb_network_root_request();
     routing.routing = wanted->routing;
     uplinks.switch_uplinks = wanted->switch_uplinks;
     zones->jobs[SDN_ROUTING_JOB].was_needed |= sdn_routing_is_needed(wanted->routing);

@@ -247,7 +247,7 @@ static void start_task(const struct atl_error *error, const struct atl_errors *e
         return;
     }
     struct atl_arena *arena = atl_request_arena(op->request);
-    Atoll__Sdn__V1__ApplyWork work = pb_sdn_apply_work();
+    auto work = pb_sdn_apply_work();
     work.version = op->version;
     for (const char *const *node = sdn_node_names(op->zones->sdn, arena); *node != NULL; node++)
         pb_sdn_apply_work_add_nodes(&work, arena, NULL, *node);

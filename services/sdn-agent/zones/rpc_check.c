@@ -29,7 +29,7 @@ struct node_call {
 static Atoll__Sdn__V1__Finding *add_finding(Atoll__Sdn__V1__CheckReply *reply, struct atl_arena *arena,
                                             size_t *capacity, const char *result, const char *message)
 {
-    Atoll__Sdn__V1__Finding *finding = pb_sdn_finding_new(arena);
+    auto finding = pb_sdn_finding_new(arena);
     pb_sdn_finding_set_result(finding, result);
     pb_sdn_finding_set_message(finding, message);
     pb_sdn_check_reply_add_entry(reply, arena, capacity, finding);
@@ -94,7 +94,7 @@ static void finish(const struct check_op *op)
     const struct sdn_config *config = sdn_zones_running(op->sdn);
     const struct atl_objects *vnets = &config->files[SDN_VNETS];
     bool *has_fault = atl_arena_array(arena, bool, vnets->count + 1);
-    Atoll__Sdn__V1__CheckReply reply = pb_sdn_check_reply();
+    auto reply = pb_sdn_check_reply();
     size_t capacity = 0;
     for (size_t i = 0; i < op->found.n_entry; i++) {
         const Atoll__Sdn__V1__Finding *finding = op->found.entry[i];

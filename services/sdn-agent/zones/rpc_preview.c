@@ -22,7 +22,7 @@ static void add_guests(struct sdn *sdn, struct atl_request *request, const struc
     for (; effects->nic != NULL; effects++) {
         if (!sdn_request_may_see_guest(sdn, request, effects->nic->vmid))
             continue;
-        Atoll__Sdn__V1__AffectedGuest *guest = pb_sdn_affected_guest_new(arena);
+        auto guest = pb_sdn_affected_guest_new(arena);
         guest->vmid = effects->nic->vmid;
         guest->interface = atl_arena_format(arena, "net%" PRIu32, effects->nic->index);
         pb_sdn_affected_guest_set_vnet(guest, effects->nic->bridge);
@@ -68,7 +68,7 @@ enum atl_code sdn_rpc_dry_run(struct sdn_zones *zones, struct atl_request *reque
                               const Atoll__Sdn__V1__DryRunRequest *in, struct atl_error *err)
 {
     const char *node = in->node;
-    Atoll__Sdn__V1__DryRunReply reply = pb_sdn_dry_run_reply();
+    auto reply = pb_sdn_dry_run_reply();
     if (strcmp(node, zones->sdn->node) != 0) {
         const struct atl_call_options options = {.parent = request, .node = node};
         (void)atl_bus_call(zones->sdn->bus, atl_request_rpc(request), &in->base, &options, on_forwarded,

@@ -55,14 +55,14 @@ static void finish(struct sdn_probe_op *op)
     const struct sdn_problems problems = sdn_current_problems(op->zones, arena);
     const char *only = op->probe.request->vnet;
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(&op->snapshot->config, only);
-    Atoll__Sdn__V1__CheckReply reply = pb_sdn_check_reply();
+    auto reply = pb_sdn_check_reply();
     size_t capacity = 0;
     for (size_t i = 0; i < problems.count; i++) {
         const struct sdn_purpose *purpose = &problems.items[i].purpose;
         if (vnet != NULL && ((purpose->vnet != NULL && strcmp(purpose->vnet, only) != 0) ||
                              (purpose->zone != NULL && strcmp(purpose->zone, vnet->zone) != 0)))
             continue;
-        Atoll__Sdn__V1__Finding *finding = pb_sdn_finding_new(arena);
+        auto finding = pb_sdn_finding_new(arena);
         pb_sdn_finding_set_vnet(finding, purpose->vnet);
         pb_sdn_finding_set_to(finding, op->zones->sdn->node);
         pb_sdn_finding_set_result(finding, "node");

@@ -39,12 +39,12 @@ enum atl_code sdn_rpc_list_fabric_links(struct sdn_zones *zones, struct atl_requ
         return sdn_answer_for_wireguard(zones->sdn, request, fabric, err);
     ATL_TRY(find_member(zones->sdn, in->fabric, &own, err));
     ATL_TRY(sdn_read_kernel(arena, &kernel, err));
-    Atoll__Sdn__V1__FabricLinkList reply = pb_sdn_fabric_link_list();
+    auto reply = pb_sdn_fabric_link_list();
     for (size_t i = 0; i < own->member->n_interfaces; i++) {
         const Atoll__Sdn__V1__FabricInterface *interface = own->member->interfaces[i];
         const struct sdn_device *device = sdn_network_device(&kernel, interface->name);
         const bool is_broadcast = interface->ip != NULL && strcmp(sdn_fabric_protocol(own), "ospf") == 0;
-        Atoll__Sdn__V1__FabricLink *row = pb_sdn_fabric_link_new(arena);
+        auto row = pb_sdn_fabric_link_new(arena);
         row->name = interface->name;
         pb_sdn_fabric_link_set_state(row, device != NULL && device->has_carrier ? "up" : "down");
         if (device == NULL)
@@ -153,8 +153,8 @@ void sdn_rpc_ask_frr(struct atl_request *request, const ProtobufCMessage *input,
 {
     const struct sdn_zones *zones = user;
     struct query_op *op = atl_arena_new(atl_request_arena(request), struct query_op);
-    Atoll__Sdn__V1__RoutingQuery query = pb_sdn_routing_query();
-    Atoll__Network__V1__RootRequest root = pb_network_root_request();
+    auto query = pb_sdn_routing_query();
+    auto root = pb_network_root_request();
     struct atl_error err = {0};
     *op = (struct query_op){.sdn = zones->sdn, .request = request};
     if (make_query(op, input, &query, &err) != ATL_OK || query.subject == NULL) {

@@ -42,7 +42,7 @@ static void rpc_list_zones(struct sdn_zones *zones, struct atl_request *request,
     struct atl_arena *arena = atl_request_arena(request);
     const struct atl_objects *sections = &sdn_zones_running(zones->sdn)->files[SDN_ZONES];
     const struct sdn_problems problems = sdn_current_problems(zones, arena);
-    Atoll__Sdn__V1__ZoneStatusList reply = pb_sdn_zone_status_list();
+    auto reply = pb_sdn_zone_status_list();
     size_t capacity = 0;
     for (size_t i = 0; i < sections->count; i++) {
         const Atoll__Sdn__V1__Zone *zone =
@@ -51,7 +51,7 @@ static void rpc_list_zones(struct sdn_zones *zones, struct atl_request *request,
             !sdn_request_may(zones->sdn, request, atl_arena_format(arena, "/sdn/zones/%s", zone->id),
                              sdn_may_read))
             continue;
-        Atoll__Sdn__V1__ZoneStatus *row = pb_sdn_zone_status_new(arena);
+        auto row = pb_sdn_zone_status_new(arena);
         row->zone = zone->id;
         pb_sdn_zone_status_set_statusmsg(row, find_error(&problems, zone->id, NULL, arena));
         pb_sdn_zone_status_set_status(row, status_of(zones, row->statusmsg));
@@ -145,14 +145,14 @@ static enum atl_code rpc_list_content(struct sdn_zones *zones, struct atl_reques
     struct atl_arena *arena = atl_request_arena(request);
     const struct sdn_config *config = sdn_zones_running(zones->sdn);
     const struct sdn_problems problems = sdn_current_problems(zones, arena);
-    Atoll__Sdn__V1__VnetStatusList reply = pb_sdn_vnet_status_list();
+    auto reply = pb_sdn_vnet_status_list();
     struct sdn_network kernel = {0};
     size_t capacity = 0;
     ATL_TRY(read_bridges(zones->sdn, zone, arena, &kernel, err));
     for (size_t i = 0; i < kernel.device_count; i++) {
         if (kernel.by_name[i]->owner != SDN_FOREIGN || !is_bridge_of(config, kernel.by_name[i], zone))
             continue;
-        Atoll__Sdn__V1__VnetStatus *row = pb_sdn_vnet_status_new(arena);
+        auto row = pb_sdn_vnet_status_new(arena);
         pb_sdn_vnet_status_set_vnet(row, kernel.by_name[i]->name);
         pb_sdn_vnet_status_set_status(row, "available");
         pb_sdn_vnet_status_list_add_entry(&reply, arena, &capacity, row);
@@ -161,7 +161,7 @@ static enum atl_code rpc_list_content(struct sdn_zones *zones, struct atl_reques
         const Atoll__Sdn__V1__Vnet *vnet = (const void *)config->by_name[SDN_VNETS][i]->message;
         if (strcmp(vnet->zone, zone) != 0)
             continue;
-        Atoll__Sdn__V1__VnetStatus *row = pb_sdn_vnet_status_new(arena);
+        auto row = pb_sdn_vnet_status_new(arena);
         row->vnet = vnet->id;
         pb_sdn_vnet_status_set_statusmsg(row, find_error(&problems, zone, vnet->id, arena));
         pb_sdn_vnet_status_set_status(row, status_of(zones, row->statusmsg));
@@ -173,7 +173,7 @@ static enum atl_code rpc_list_content(struct sdn_zones *zones, struct atl_reques
 static Atoll__Sdn__V1__BridgePort *describe_port(const struct sdn_device *device, bool has_vlans,
                                                  struct atl_arena *arena)
 {
-    Atoll__Sdn__V1__BridgePort *port = pb_sdn_bridge_port_new(arena);
+    auto port = pb_sdn_bridge_port_new(arena);
     uint32_t vmid = 0;
     uint32_t nic = 0;
     size_t capacity = 0;
@@ -201,7 +201,7 @@ static enum atl_code rpc_list_bridges(struct sdn_zones *zones, struct atl_reques
 {
     const char *zone = in->zone;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Sdn__V1__BridgeList reply = pb_sdn_bridge_list();
+    auto reply = pb_sdn_bridge_list();
     struct sdn_network kernel = {0};
     size_t capacity = 0;
     ATL_TRY(read_bridges(zones->sdn, zone, arena, &kernel, err));

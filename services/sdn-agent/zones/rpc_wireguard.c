@@ -15,8 +15,8 @@ struct view {
 
 static const ProtobufCMessage *list_links(const struct view *view)
 {
-    Atoll__Sdn__V1__FabricLinkList *list = pb_sdn_fabric_link_list_new(view->arena);
-    Atoll__Sdn__V1__FabricLink *row = pb_sdn_fabric_link_new(view->arena);
+    auto list = pb_sdn_fabric_link_list_new(view->arena);
+    auto row = pb_sdn_fabric_link_new(view->arena);
     pb_sdn_fabric_link_list_add_entry(list, view->arena, NULL, row);
     pb_sdn_fabric_link_set_name(row, view->wanted->name);
     pb_sdn_fabric_link_set_type(row, "WireGuard");
@@ -42,12 +42,12 @@ static const struct sdn_peer *find_in_kernel(const struct view *view, const stru
 
 static const ProtobufCMessage *list_neighbors(const struct view *view)
 {
-    Atoll__Sdn__V1__NeighborList *list = pb_sdn_neighbor_list_new(view->arena);
+    auto list = pb_sdn_neighbor_list_new(view->arena);
     size_t capacity = 0;
     for (size_t i = 0; i < view->wanted->wireguard->peer_count; i++) {
         const struct sdn_peer *peer = &view->wanted->wireguard->peers[i];
         const struct sdn_peer *found = find_in_kernel(view, peer);
-        Atoll__Sdn__V1__Neighbor *row = pb_sdn_neighbor_new(view->arena);
+        auto row = pb_sdn_neighbor_new(view->arena);
         pb_sdn_neighbor_set_neighbor(row, peer->name);
         pb_sdn_neighbor_set_status(row,
                                    found != NULL && sdn_peer_is_connected(found) ? "up" : "no handshake");
@@ -64,13 +64,13 @@ static const ProtobufCMessage *list_neighbors(const struct view *view)
 
 static const ProtobufCMessage *list_routes(const struct view *view)
 {
-    Atoll__Sdn__V1__FabricRouteList *list = pb_sdn_fabric_route_list_new(view->arena);
+    auto list = pb_sdn_fabric_route_list_new(view->arena);
     size_t capacity = 0;
     for (size_t i = 0; i < view->wanted->wireguard->peer_count; i++) {
         const struct sdn_peer *peer = &view->wanted->wireguard->peers[i];
         const struct sdn_peer *found = find_in_kernel(view, peer);
         for (size_t k = 0; found != NULL && k < found->allowed.count; k++) {
-            Atoll__Sdn__V1__FabricRoute *row = pb_sdn_fabric_route_new(view->arena);
+            auto row = pb_sdn_fabric_route_new(view->arena);
             pb_sdn_fabric_route_set_route(row, atl_cidr_to_text(&found->allowed.items[k], view->arena));
             pb_sdn_fabric_route_add_via(row, view->arena, NULL, peer->name);
             pb_sdn_fabric_route_list_add_entry(list, view->arena, &capacity, row);

@@ -149,7 +149,7 @@ enum atl_code sdn_sections_list_fabrics(const struct sdn_section_request *query,
     members.is_member = true;
     members.row = &atl_msg_sdn_v1_MemberRow;
 
-    Atoll__Sdn__V1__FabricsAndNodes reply = pb_sdn_fabrics_and_nodes();
+    auto reply = pb_sdn_fabrics_and_nodes();
     reply.fabrics = collect_rows(query, &reply.n_fabrics);
     reply.nodes = collect_rows(&members, &reply.n_nodes);
     return atl_request_reply(query->request, &reply.base);
@@ -157,7 +157,7 @@ enum atl_code sdn_sections_list_fabrics(const struct sdn_section_request *query,
 
 enum atl_code sdn_sections_list_route_maps(const struct sdn_section_request *query, struct atl_error *)
 {
-    Atoll__Sdn__V1__RouteMapList reply = pb_sdn_route_map_list();
+    auto reply = pb_sdn_route_map_list();
     size_t count = 0;
     size_t capacity = 0;
     Atoll__Sdn__V1__RouteRuleRow **rules = collect_rows(query, &count);
@@ -167,7 +167,7 @@ enum atl_code sdn_sections_list_route_maps(const struct sdn_section_request *que
             k--;
         if (k > 0)
             continue;
-        Atoll__Sdn__V1__RouteMapRow *row = pb_sdn_route_map_row_new(query->arena);
+        auto row = pb_sdn_route_map_row_new(query->arena);
         row->id = rules[i]->route_map_id;
         pb_sdn_route_map_list_add_entry(&reply, query->arena, &capacity, row);
     }
@@ -194,14 +194,14 @@ static enum atl_code collect_entries(const struct sdn_section_request *query,
 
 enum atl_code sdn_sections_list_entries(const struct sdn_section_request *query, struct atl_error *err)
 {
-    Atoll__Sdn__V1__PrefixRuleList entries = pb_sdn_prefix_rule_list();
+    auto entries = pb_sdn_prefix_rule_list();
     ATL_TRY(collect_entries(query, &entries, err));
     return atl_request_reply(query->request, &entries.base);
 }
 
 enum atl_code sdn_sections_get_entry(const struct sdn_section_request *query, struct atl_error *err)
 {
-    Atoll__Sdn__V1__PrefixRuleList entries = pb_sdn_prefix_rule_list();
+    auto entries = pb_sdn_prefix_rule_list();
     ATL_TRY(collect_entries(query, &entries, err));
     for (size_t i = 0; i < entries.n_entry; i++)
         if (entries.entry[i]->settings->seq == query->entry.seq)

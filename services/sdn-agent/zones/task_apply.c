@@ -9,7 +9,7 @@
 static void wait_for_node(struct atl_task *task, const char *node, uint64_t version, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Sdn__V1__SyncRequest request = pb_sdn_sync_request();
+    auto request = pb_sdn_sync_request();
     request.version = version;
     const struct atl_task_call call = {
         .rpc = &atl_rpc_sdn_v1_Status_Sync, .input = &request.base, .deadline = SYNC_DEADLINE, .node = node};

@@ -72,7 +72,7 @@ static void answer(const struct sdn_zones *zones, struct atl_request *request)
 {
     struct atl_arena *arena = atl_request_arena(request);
     const struct sdn_problems problems = sdn_current_problems(zones, arena);
-    Atoll__Sdn__V1__SyncReply reply = pb_sdn_sync_reply();
+    auto reply = pb_sdn_sync_reply();
     for (size_t i = 0; i < problems.count; i++) {
         const char *text = sdn_problem_to_text(&problems.items[i], arena);
         if (problems.items[i].is_error && reply.n_error < PROBLEMS_NAMED)

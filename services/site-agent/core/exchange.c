@@ -18,7 +18,7 @@ Atoll__Site__V1__Call *site_call_new(const struct atl_rpc *rpc, const ProtobufCM
     ATL_BUF_AT_EXIT struct atl_buf form = {0};
     atl_params_encode(rpc->input, input, arena, &params, &count);
     atl_form_encode(params, count, &form);
-    Atoll__Site__V1__Call *call = pb_site_call_new(arena);
+    auto call = pb_site_call_new(arena);
     pb_site_call_set_verb(call, atl_remote_verb(rpc));
     pb_site_call_set_method(call, rpc->name);
     pb_site_call_set_form(call, atl_arena_strdup(arena, form.data ?: ""), form.length);
@@ -73,7 +73,7 @@ enum atl_code site_request_write(const Atoll__Site__V1__Call *call, const struct
 
 Atoll__Site__V1__Answer *site_answer_new(unsigned int status, const char *body, struct atl_arena *arena)
 {
-    Atoll__Site__V1__Answer *answer = pb_site_answer_new(arena);
+    auto answer = pb_site_answer_new(arena);
     answer->status = status;
     pb_site_answer_set_body(answer, atl_arena_strdup(arena, body), strlen(body));
     return answer;

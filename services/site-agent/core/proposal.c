@@ -55,7 +55,7 @@ Atoll__Site__V1__MoveProposal *site_propose(const Atoll__Site__V1__MoveRequest *
                                             const struct site_devices *devices,
                                             const struct site_hosts *hosts, struct atl_arena *arena)
 {
-    Atoll__Site__V1__MoveProposal *proposal = pb_site_move_proposal_new(arena);
+    auto proposal = pb_site_move_proposal_new(arena);
     for (size_t i = 0; i < hosts->count; i++)
         pb_site_move_proposal_add_nodes(proposal, arena, NULL, hosts->items[i].node);
     const struct site_host *host = choose_host(request, type, devices, hosts, arena);

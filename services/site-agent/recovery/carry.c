@@ -75,7 +75,7 @@ static enum atl_code send_form(const struct carry *carry, const struct atl_rpc *
 static enum atl_code read_permission(struct site_run *run, const char *form,
                                      Atoll__Access__V1__UpdateAclRequest **ret_request, struct atl_error *err)
 {
-    Atoll__Access__V1__UpdateAclRequest root = pb_access_update_acl_request();
+    auto root = pb_access_update_acl_request();
     ProtobufCMessage *request = NULL;
     pb_access_update_acl_request_set_path(&root, "/");
     const char *path = site_form_write(ATL_REQUEST(access_v1_Access_UpdateAcl, &root), &run->scratch);
@@ -344,7 +344,7 @@ static void carry_permissions(const struct carry *carry)
     if (is_back && carry->kind == SITE_POOL && carry->states.carried == NULL)
         return; /* the pool here is not the plan's */
 
-    Atoll__Recovery__V1__Need record = pb_recovery_need();
+    auto record = pb_recovery_need();
     pb_recovery_need_set_kind(&record, wanted->kind);
     pb_recovery_need_set_name(&record, carry->kind == SITE_POOL && !is_back ? carry->name : wanted->name);
     if (carry->kind == SITE_POOL)
@@ -358,13 +358,12 @@ static enum atl_code remove_entry(const struct carry *carry, const struct site_o
                                   struct atl_error *err)
 {
     if (carry->kind == SITE_SET) {
-        Atoll__Firewall__V1__DeleteClusterEntriesRequest request =
-            pb_firewall_delete_cluster_entries_request();
+        auto request = pb_firewall_delete_cluster_entries_request();
         pb_firewall_delete_cluster_entries_request_set_name(&request, carry->name);
         pb_firewall_delete_cluster_entries_request_set_cidr(&request, entry->name);
         return ATL_CALL(site_client(carry->to), firewall_v1_Entries_DeleteCluster, &request, NULL, err);
     }
-    Atoll__Firewall__V1__DeleteGroupRulesRequest request = pb_firewall_delete_group_rules_request();
+    auto request = pb_firewall_delete_group_rules_request();
     pb_firewall_delete_group_rules_request_set_group(&request, carry->name);
     request.pos = atl_arena_format(&carry->run->scratch, "%zu", position);
     return ATL_CALL(site_client(carry->to), firewall_v1_Rules_DeleteGroup, &request, NULL, err);
@@ -469,7 +468,7 @@ static enum atl_code attach_to_pool(struct site_run *run, const struct site_gues
     if (pool == NULL || atl_text_is(guest_run->target_pool, guest_run->pool ?: "") ||
         (guest_run->pool == NULL && run->verb == SITE_RETURN))
         return ATL_OK;
-    Atoll__Pool__V1__UpdatePoolRequest request = pb_pool_update_pool_request();
+    auto request = pb_pool_update_pool_request();
     pb_pool_update_pool_request_set_poolid(&request, pool);
     pb_pool_update_pool_request_set_vms(&request, site_format_id(&run->scratch, guest_run->target.vmid));
     request.has_allow_move = request.allow_move = guest_run->pool != NULL;

@@ -42,7 +42,7 @@ enum atl_code site_claims_take_over(struct site_run *run, struct atl_txn *txn, s
         return ATL_OK;
     ATL_TRY(read_claims(run->call, &claims, err));
     for (size_t i = 0; i < run->state->n_members; i++) {
-        Atoll__Recovery__V1__Claim *claim = pb_recovery_claim_new(run->call->arena);
+        auto claim = pb_recovery_claim_new(run->call->arena);
         claim->member = run->state->members[i];
         claim->site = run->plan->site;
         claim->plan = run->plan->plan;
@@ -113,7 +113,7 @@ static void watch_guest(struct watch *watch, const Atoll__Recovery__V1__Claim *c
     const struct site_pair pair = {here,
                                    atl_map_get(&site->guests, site_format_id(arena, claim->member->vmid)),
                                    site->is_known, is_busy};
-    Atoll__Recovery__V1__ClaimRow *row = pb_recovery_claim_row_new(arena);
+    auto row = pb_recovery_claim_row_new(arena);
     pb_recovery_claim_row_set_state(row, site_guard_watch(claim->member, pair));
     pb_recovery_claim_row_set_vmid(row, claim->local_vmid);
     pb_recovery_claim_row_set_old_vmid(row, claim->member->vmid);

@@ -8,7 +8,7 @@
 enum atl_code site_guest_list_tasks(const struct site_guest *guest, const char *source, const char *type,
                                     const Atoll__Task__V1__ListReply **ret_tasks, struct atl_error *err)
 {
-    Atoll__Task__V1__ListRequest request = pb_task_list_request();
+    auto request = pb_task_list_request();
     pb_task_list_request_set_node(&request, guest->node);
     pb_task_list_request_set_vmid(&request, guest->vmid);
     pb_task_list_request_set_source(&request, source);
@@ -120,12 +120,12 @@ enum atl_code site_guest_set_ha(const struct site_guest *guest, const char *stat
     if (strcmp(present[0] != '\0' ? present : "ignored", state) == 0)
         return ATL_OK;
     if (present[0] == '\0') {
-        Atoll__Ha__V1__AddResourceRequest request = pb_ha_add_resource_request();
+        auto request = pb_ha_add_resource_request();
         pb_ha_add_resource_request_set_sid(&request, resource_id(guest));
         pb_ha_add_resource_request_set_state(&request, state);
         return ATL_CALL(site_client(guest->api), ha_v1_Ha_AddResource, &request, NULL, err);
     }
-    Atoll__Ha__V1__SetResourceRequest request = pb_ha_set_resource_request();
+    auto request = pb_ha_set_resource_request();
     pb_ha_set_resource_request_set_sid(&request, resource_id(guest));
     pb_ha_set_resource_request_set_state(&request, state);
     return ATL_CALL(site_client(guest->api), ha_v1_Ha_SetResource, &request, NULL, err);

@@ -17,7 +17,7 @@ static char *copy_trimmed(const char *text, struct atl_arena *arena)
 static Atoll__Recovery__V1__Member *read_entry(const Atoll__Cluster__V1__ResourcesRow *row,
                                                struct atl_arena *arena)
 {
-    Atoll__Recovery__V1__Member *member = pb_recovery_member_new(arena);
+    auto member = pb_recovery_member_new(arena);
     const char *ha_state = row->hastate ?: "";
     member->vmid = row->vmid;
     member->name = copy_trimmed(row->name, arena);

@@ -76,7 +76,7 @@ static void want_named_by(struct site_reader *reader, const struct site_objects 
 
 static Atoll__Recovery__V1__Need *new_need(const char *kind, const char *name, struct atl_arena *arena)
 {
-    Atoll__Recovery__V1__Need *need = pb_recovery_need_new(arena);
+    auto need = pb_recovery_need_new(arena);
     pb_recovery_need_set_kind(need, kind);
     pb_recovery_need_copy_name(need, arena, name);
     return need;
@@ -85,8 +85,8 @@ static Atoll__Recovery__V1__Need *new_need(const char *kind, const char *name, s
 /* Writes a permission as a form. The subject comes first, as in the stored plans. */
 static char *write_permission(const Atoll__Access__V1__AclRow *row, struct atl_arena *arena)
 {
-    Atoll__Access__V1__UpdateAclRequest subject = pb_access_update_acl_request();
-    Atoll__Access__V1__UpdateAclRequest grant = pb_access_update_acl_request();
+    auto subject = pb_access_update_acl_request();
+    auto grant = pb_access_update_acl_request();
     if (atl_text_is(row->type, "group"))
         subject.groups = row->ugid;
     else if (strchr(row->ugid, '!') != NULL)

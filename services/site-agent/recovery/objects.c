@@ -27,8 +27,7 @@ enum atl_code site_list_aliases(const struct site_api *api, struct site_objects 
                      pb_firewall_cluster_request_new(api->scratch), &rows, err));
     list->create = &atl_rpc_firewall_v1_Aliases_CreateCluster;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Firewall__V1__CreateClusterAliasesRequest *request =
-            pb_firewall_create_cluster_aliases_request_new(api->scratch);
+        auto request = pb_firewall_create_cluster_aliases_request_new(api->scratch);
         request->name = rows->entry[i]->name;
         request->cidr = rows->entry[i]->cidr;
         request->comment = rows->entry[i]->comment;
@@ -44,8 +43,7 @@ enum atl_code site_list_sets(const struct site_api *api, struct site_objects *li
                      pb_firewall_cluster_request_new(api->scratch), &rows, err));
     list->create = &atl_rpc_firewall_v1_Sets_CreateCluster;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Firewall__V1__CreateClusterSetsRequest *request =
-            pb_firewall_create_cluster_sets_request_new(api->scratch);
+        auto request = pb_firewall_create_cluster_sets_request_new(api->scratch);
         request->name = rows->entry[i]->name;
         request->comment = rows->entry[i]->comment;
         add_object(api, list, request->name, &rows->entry[i]->base, &request->base);
@@ -61,7 +59,7 @@ enum atl_code site_list_security_groups(const struct site_api *api, struct site_
                      &rows, err));
     list->create = &atl_rpc_firewall_v1_Groups_Create;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Firewall__V1__CreateGroupRequest *request = pb_firewall_create_group_request_new(api->scratch);
+        auto request = pb_firewall_create_group_request_new(api->scratch);
         request->group = rows->entry[i]->group;
         request->comment = rows->entry[i]->comment;
         add_object(api, list, request->group, &rows->entry[i]->base, &request->base);
@@ -76,7 +74,7 @@ enum atl_code site_list_roles(const struct site_api *api, struct site_objects *l
                      pb_access_list_roles_request_new(api->scratch), &rows, err));
     list->create = &atl_rpc_access_v1_Access_CreateRole;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Access__V1__CreateRoleRequest *request = pb_access_create_role_request_new(api->scratch);
+        auto request = pb_access_create_role_request_new(api->scratch);
         request->roleid = rows->entry[i]->roleid;
         request->privs = rows->entry[i]->privs;
         add_object(api, list, request->roleid, &rows->entry[i]->base, &request->base);
@@ -92,7 +90,7 @@ enum atl_code site_list_user_groups(const struct site_api *api, struct site_obje
                      pb_access_list_groups_request_new(api->scratch), &rows, err));
     list->create = &atl_rpc_access_v1_Access_CreateGroup;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Access__V1__CreateGroupRequest *request = pb_access_create_group_request_new(api->scratch);
+        auto request = pb_access_create_group_request_new(api->scratch);
         request->groupid = rows->entry[i]->groupid;
         request->comment = rows->entry[i]->comment;
         add_object(api, list, request->groupid, &rows->entry[i]->base, &request->base);
@@ -107,7 +105,7 @@ enum atl_code site_list_pools(const struct site_api *api, struct site_objects *l
                      &rows, err));
     list->create = &atl_rpc_pool_v1_Pools_CreatePool;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Pool__V1__CreatePoolRequest *request = pb_pool_create_pool_request_new(api->scratch);
+        auto request = pb_pool_create_pool_request_new(api->scratch);
         request->poolid = rows->entry[i]->poolid;
         request->comment = rows->entry[i]->comment;
         add_object(api, list, request->poolid, &rows->entry[i]->base, &request->base);
@@ -118,14 +116,13 @@ enum atl_code site_list_pools(const struct site_api *api, struct site_objects *l
 enum atl_code site_list_set_entries(const struct site_api *api, const char *name, struct site_objects *list,
                                     struct atl_error *err)
 {
-    Atoll__Firewall__V1__ListClusterEntriesRequest query = pb_firewall_list_cluster_entries_request();
+    auto query = pb_firewall_list_cluster_entries_request();
     const Atoll__Firewall__V1__EntryList *rows = NULL;
     pb_firewall_list_cluster_entries_request_set_name(&query, name);
     ATL_TRY(ATL_CALL(site_client(api), firewall_v1_Entries_ListCluster, &query, &rows, err));
     list->create = &atl_rpc_firewall_v1_Entries_CreateCluster;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Firewall__V1__CreateClusterEntriesRequest *request =
-            pb_firewall_create_cluster_entries_request_new(api->scratch);
+        auto request = pb_firewall_create_cluster_entries_request_new(api->scratch);
         request->name = query.name;
         request->cidr = rows->entry[i]->cidr;
         request->has_nomatch = rows->entry[i]->has_nomatch;
@@ -139,14 +136,13 @@ enum atl_code site_list_set_entries(const struct site_api *api, const char *name
 enum atl_code site_list_group_rules(const struct site_api *api, const char *name, struct site_objects *list,
                                     struct atl_error *err)
 {
-    Atoll__Firewall__V1__GroupRequest query = pb_firewall_group_request();
+    auto query = pb_firewall_group_request();
     const Atoll__Firewall__V1__RuleList *rows = NULL;
     pb_firewall_group_request_set_group(&query, name);
     ATL_TRY(ATL_CALL(site_client(api), firewall_v1_Rules_ListGroup, &query, &rows, err));
     list->create = &atl_rpc_firewall_v1_Rules_CreateGroup;
     for (size_t i = 0; i < rows->n_entry; i++) {
-        Atoll__Firewall__V1__CreateGroupRulesRequest *request =
-            pb_firewall_create_group_rules_request_new(api->scratch);
+        auto request = pb_firewall_create_group_rules_request_new(api->scratch);
         request->group = query.group;
         request->rule = rows->entry[i]->rule;
         add_rule(api, list, rows->entry[i], &request->base);

@@ -28,7 +28,7 @@ static const char *network_of(const struct site_device *device, struct atl_arena
 
 static enum atl_code set_bridges(struct site_run *run, size_t count, struct atl_error *err)
 {
-    Atoll__Recovery__V1__NetworksRequest request = pb_recovery_networks_request();
+    auto request = pb_recovery_networks_request();
     request.prefix = bridge_prefix(run);
     request.count = (uint32_t)count;
     return site_api_send(&run->here, run->state->stage_node,

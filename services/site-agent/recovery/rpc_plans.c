@@ -163,7 +163,7 @@ static enum atl_code list_runs(struct atl_oneshot *call, const Atoll__Recovery__
 {
     SITE_RUN_AT_EXIT struct site_run run = {0};
     ATL_TRY(site_run_open(&run, call, in->plan, err));
-    Atoll__Recovery__V1__RunList *list = pb_recovery_run_list_new(call->arena);
+    auto list = pb_recovery_run_list_new(call->arena);
     for (uint32_t i = 0; i <= SITE_REPORTS_KEPT && i <= run.state->last_run; i++) {
         const Atoll__Recovery__V1__Report *report =
             site_report_read(&run, i > 0 ? run.state->last_run + 1 - i : 0);

@@ -38,7 +38,7 @@ struct setup {
 static enum atl_code check_end(struct setup *setup, struct setup_end *end, const char *field,
                                struct atl_error *err)
 {
-    Atoll__Datastore__V1__NodeRequest request = pb_datastore_node_request();
+    auto request = pb_datastore_node_request();
     const Atoll__Datastore__V1__ListReply *stores = NULL;
     const Atoll__Storage__V1__ListReply *storages = NULL;
     pb_datastore_node_request_set_node(&request, end->node);
@@ -106,8 +106,8 @@ static enum atl_code choose_guests(struct setup *setup, struct atl_error *err)
 static enum atl_code create_store(const struct setup *setup, const struct setup_end *end,
                                   struct atl_error *err)
 {
-    Atoll__Datastore__V1__CreateRequest store = pb_datastore_create_request();
-    Atoll__Datastore__V1__ConnectRequest storage = pb_datastore_connect_request();
+    auto store = pb_datastore_create_request();
+    auto storage = pb_datastore_connect_request();
     const char *upid = NULL;
     pb_datastore_create_request_set_node(&store, end->node);
     pb_datastore_create_request_set_store(&store, end->name);
@@ -135,7 +135,7 @@ static enum atl_code create_store(const struct setup *setup, const struct setup_
 static enum atl_code update_storage(const struct site_api *api, const char *name,
                                     Atoll__Storage__V1__Config *config, struct atl_error *err)
 {
-    Atoll__Storage__V1__UpdateRequest request = pb_storage_update_request();
+    auto request = pb_storage_update_request();
     pb_storage_update_request_set_storage(&request, name);
     request.config = config;
     return ATL_CALL(site_client(api), storage_v1_Storage_Update, &request, NULL, err);
@@ -144,8 +144,8 @@ static enum atl_code update_storage(const struct site_api *api, const char *name
 static enum atl_code provide_key(const struct setup_end *end, char **ret_key, struct atl_error *err)
 {
     const Atoll__Storage__V1__Config *present = NULL;
-    Atoll__Storage__V1__Config change = pb_storage_config();
-    Atoll__Storage__V1__ListKeysRequest request = pb_storage_list_keys_request();
+    auto change = pb_storage_config();
+    auto request = pb_storage_list_keys_request();
     const Atoll__Storage__V1__ListKeysReply *keys = NULL;
     ATL_TRY(site_storage_read(end->api, end->name, &present, err));
     pb_storage_config_set_encryption_key(&change, "autogen");
@@ -172,14 +172,14 @@ static enum atl_code share_account(const struct setup *setup, char *key, struct 
                                      .name = setup->there.name};
     (void)!site_token_delete(&run->there, &token); /* an earlier attempt may have ended after this */
     ATL_TRY(site_token_create(&run->there, &token, &text, err));
-    Atoll__Storage__V1__Config config = pb_storage_config();
+    auto config = pb_storage_config();
     pb_storage_config_set_password(&config, strchr(text, '=') + 1);
     config.encryption_key = key;
     ATL_TRY(update_storage(&run->there, setup->there.name, &config, err));
     if (site_storage_read(&run->here, setup->remote, &present, NULL) == ATL_OK)
         return update_storage(&run->here, setup->remote, &config, err);
 
-    Atoll__Storage__V1__CreateRequest request = pb_storage_create_request();
+    auto request = pb_storage_create_request();
     ATL_TRY(site_storage_read(&run->there, setup->there.name, &source, err));
     pb_storage_create_request_set_storage(&request, setup->remote);
     pb_storage_create_request_set_type(&request, "pbs");
@@ -197,7 +197,7 @@ static enum atl_code share_account(const struct setup *setup, char *key, struct 
 static enum atl_code create_backup_job(const struct setup *setup, const char *schedule, struct atl_error *err)
 {
     struct site_run *run = setup->run;
-    Atoll__Backup__V1__CreateBackupJobRequest request = pb_backup_create_backup_job_request();
+    auto request = pb_backup_create_backup_job_request();
     const Atoll__Backup__V1__BackupJobList *jobs = NULL;
     request.id = atl_arena_format(&run->scratch, "plan-%s", setup->there.name);
     for (char *dot = strchr(request.id, '.'); dot != NULL; dot = strchr(dot, '.'))
@@ -223,7 +223,7 @@ static enum atl_code create_backup_job(const struct setup *setup, const char *sc
 static enum atl_code create_sync_job(const struct setup *setup, struct atl_error *err)
 {
     struct site_run *run = setup->run;
-    Atoll__Datastore__V1__CreateSyncRequest request = pb_datastore_create_sync_request();
+    auto request = pb_datastore_create_sync_request();
     run->plan->settings->sync =
         atl_arena_format(run->call->arena, "%s/%s/" SYNC_JOB, setup->here.node, setup->here.name);
     if (site_sync_check(run, &(struct atl_error){0}) == ATL_OK)

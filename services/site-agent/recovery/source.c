@@ -27,7 +27,7 @@ static enum atl_code start_backup(struct site_run *run, struct site_guest_run *g
     const char *note =
         atl_arena_format(arena, "%s, recovery plan %s",
                          is_rescue ? SITE_RESCUE_NOTE : name_purpose(run, guest_run, guest), run->plan->plan);
-    Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
+    auto options = pb_backup_vzdump_options();
     pb_backup_vzdump_options_set_vmid(&options, site_format_id(arena, guest->vmid));
     pb_backup_vzdump_options_set_storage(&options,
                                          guest->api->site != NULL ? run->site_storage : run->write_storage);
@@ -39,7 +39,7 @@ static enum atl_code start_backup(struct site_run *run, struct site_guest_run *g
     pb_backup_vzdump_options_set_notes_template(&options, note);
     options.has_protected_ = options.protected_ = is_rescue;
 
-    Atoll__Backup__V1__VzdumpRequest request = pb_backup_vzdump_request();
+    auto request = pb_backup_vzdump_request();
     pb_backup_vzdump_request_set_node(&request, guest->node);
     request.settings = pb_backup_vzdump_settings_new(arena);
     request.settings->options = &options;

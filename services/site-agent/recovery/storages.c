@@ -5,7 +5,7 @@
 enum atl_code site_storage_read(const struct site_api *api, const char *storage,
                                 const Atoll__Storage__V1__Config **ret_config, struct atl_error *err)
 {
-    Atoll__Storage__V1__GetRequest request = pb_storage_get_request();
+    auto request = pb_storage_get_request();
     const Atoll__Storage__V1__Entry *entry = NULL;
     pb_storage_get_request_set_storage(&request, storage);
     ATL_TRY(ATL_CALL(site_client(api), storage_v1_Storage_Get, &request, &entry, err));
@@ -18,7 +18,7 @@ enum atl_code site_storage_list_backups(const struct site_api *api, const char *
                                         const Atoll__Storage__V1__ListContentReply **ret_backups,
                                         struct atl_error *err)
 {
-    Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+    auto request = pb_storage_list_content_request();
     pb_storage_list_content_request_set_node(&request, node);
     pb_storage_list_content_request_set_storage(&request, storage);
     pb_storage_list_content_request_set_content(&request, "backup");

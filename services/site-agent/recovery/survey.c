@@ -36,7 +36,7 @@ void site_run_list_guest_runs(struct site_run *run)
     for (size_t i = 0; i < run->count; i++) {
         Atoll__Recovery__V1__Member *member = run->state->members[i];
         const Atoll__Recovery__V1__GroupSlot *slot = site_plan_group(run->plan, member);
-        Atoll__Recovery__V1__GuestReport *report = pb_recovery_guest_report_new(arena);
+        auto report = pb_recovery_guest_report_new(arena);
         const bool is_asked = run->only_guests == NULL ||
                               site_list_has(run->only_guests, site_format_id(&run->scratch, member->vmid));
         run->guest_runs[i] = (struct site_guest_run){
@@ -74,7 +74,7 @@ enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
                                          struct atl_error *err)
 {
     const struct site_api *api = guest_run->target.api;
-    Atoll__Backup__V1__ExtractConfigRequest request = pb_backup_extract_config_request();
+    auto request = pb_backup_extract_config_request();
     const Atoll__Backup__V1__ExtractConfigReply *file = NULL;
     pb_backup_extract_config_request_set_node(&request, node);
     pb_backup_extract_config_request_set_volume(&request, guest_run->backup);
@@ -203,7 +203,7 @@ static enum atl_code read_source(struct survey *survey, struct site_guest_run *g
     if (strcmp(guest_run->source.type, guest_run->member->type) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "it is a template, a locked copy or another guest");
 
-    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    auto request = pb_storage_list_on_node_request();
     const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
     pb_storage_list_on_node_request_set_node(&request, guest_run->source.node);
     pb_storage_list_on_node_request_set_content(&request, "backup");

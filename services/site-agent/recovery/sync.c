@@ -7,7 +7,7 @@
 /* The plan names its job as NODE/STORE/ID. */
 static Atoll__Datastore__V1__SyncRequest name_job(struct site_run *run)
 {
-    Atoll__Datastore__V1__SyncRequest job = pb_datastore_sync_request();
+    auto job = pb_datastore_sync_request();
     job.id = atl_arena_strdup(&run->scratch, run->plan->settings->sync);
     job.node = strsep(&job.id, "/");
     job.store = strsep(&job.id, "/");
@@ -24,7 +24,7 @@ static enum atl_code fail_for_job(const struct site_run *run, const struct atl_e
 static enum atl_code set_schedule(struct site_run *run, const char *schedule, struct atl_error *err)
 {
     const Atoll__Datastore__V1__SyncRequest job = name_job(run);
-    Atoll__Datastore__V1__UpdateSyncRequest request = pb_datastore_update_sync_request();
+    auto request = pb_datastore_update_sync_request();
     request.node = job.node;
     request.store = job.store;
     request.id = job.id;
@@ -41,7 +41,7 @@ static enum atl_code read_job(struct site_run *run, const Atoll__Datastore__V1__
                               struct atl_error *err)
 {
     const Atoll__Datastore__V1__SyncRequest job = name_job(run);
-    Atoll__Datastore__V1__StoreRequest request = pb_datastore_store_request();
+    auto request = pb_datastore_store_request();
     const Atoll__Datastore__V1__SyncsReply *jobs = NULL;
     request.node = job.node;
     request.store = job.store;
@@ -184,7 +184,7 @@ void site_sync_review(struct site_run *run)
 static enum atl_code refresh_bucket(struct site_run *run, const char *node, const char *name,
                                     struct atl_error *err)
 {
-    Atoll__Datastore__V1__NodeRequest query = pb_datastore_node_request();
+    auto query = pb_datastore_node_request();
     const Atoll__Datastore__V1__ListReply *stores = NULL;
     pb_datastore_node_request_set_node(&query, node);
     ATL_TRY(ATL_CALL(site_client(&run->here), datastore_v1_Datastores_List, &query, &stores, err));
@@ -199,7 +199,7 @@ static enum atl_code refresh_bucket(struct site_run *run, const char *node, cons
         site_task_stop(&run->here, store->verify_upid ?: "");
     }
 
-    Atoll__Datastore__V1__StoreRequest request = pb_datastore_store_request();
+    auto request = pb_datastore_store_request();
     const char *upid = store->refresh_upid;
     pb_datastore_store_request_set_node(&request, node);
     pb_datastore_store_request_set_store(&request, name);

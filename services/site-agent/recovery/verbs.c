@@ -120,7 +120,7 @@ static enum atl_code move_guests(struct site_run *run, struct atl_error *err)
 static enum atl_code protect_backup(struct site_run *run, const struct site_guest_run *guest_run,
                                     struct atl_error *err)
 {
-    Atoll__Storage__V1__UpdateVolumeRequest request = pb_storage_update_volume_request();
+    auto request = pb_storage_update_volume_request();
     pb_storage_update_volume_request_set_node(&request, guest_run->target.node);
     pb_storage_update_volume_request_set_storage(&request, run->read_storage);
     pb_storage_update_volume_request_set_volume(&request, guest_run->backup);

@@ -35,7 +35,7 @@ static enum atl_code find_storage(const struct site_api *api, const char *name, 
 /* The backups stay. */
 static enum atl_code remove_storage(const struct site_api *api, const char *name, struct atl_error *err)
 {
-    Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
+    auto request = pb_storage_delete_request();
     bool exists = false;
     ATL_TRY(find_storage(api, name, &exists, err));
     pb_storage_delete_request_set_storage(&request, name);
@@ -46,7 +46,7 @@ static enum atl_code remove_storage(const struct site_api *api, const char *name
 static enum atl_code add_storage(const struct site_api *api, const char *parent, const char *name,
                                  struct atl_error *err)
 {
-    Atoll__Storage__V1__AddNamespaceRequest request = pb_storage_add_namespace_request();
+    auto request = pb_storage_add_namespace_request();
     ATL_TRY(remove_storage(api, name, err));
     pb_storage_add_namespace_request_set_storage(&request, parent);
     pb_storage_add_namespace_request_set_name(&request, name);

@@ -14,7 +14,7 @@ static void no_verb_overwrites_a_guest_at_its_own_site(void **)
     const unsigned int writes = SITE_STEP(SITE_COPY_AHEAD) | SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_SWITCH);
     const unsigned int closes = SITE_STEP(SITE_STOP) | SITE_STEP(SITE_BACKUP) | SITE_STEP(SITE_LOCK);
     for (unsigned int facts = 0; facts < 32; facts++) {
-        Atoll__Recovery__V1__Member member = pb_recovery_member();
+        auto member = pb_recovery_member();
         pb_recovery_member_set_type(&member, "qemu");
         member.is_here = (facts & 1) != 0;
         member.is_unsettled = (facts & 2) != 0;
@@ -108,7 +108,7 @@ static void a_torn_copy_is_never_the_newest_data(void **)
 /* Each letter is a form. */
 static Atoll__Recovery__V1__Need *make_need(const char *kind, const char *letters, struct atl_arena *arena)
 {
-    Atoll__Recovery__V1__Need *need = pb_recovery_need_new(arena);
+    auto need = pb_recovery_need_new(arena);
     pb_recovery_need_set_kind(need, kind);
     pb_recovery_need_set_name(need, "web");
     for (const char *letter = letters ?: ""; *letter != '\0'; letter++)
@@ -177,7 +177,7 @@ static void only_untouched_objects_of_the_plan_are_updated(void **)
 static void a_flood_of_changes_pushes_no_rule_out(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Recovery__V1__State plan = pb_recovery_state();
+    auto plan = pb_recovery_state();
     const int64_t start = 2 * (int64_t)SITE_HISTORY_S;
     for (int64_t i = 0; i < 400; i++) {
         struct site_needs found = {0};

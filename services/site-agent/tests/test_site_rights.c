@@ -128,7 +128,7 @@ static void a_parameter_cannot_change_the_path(void **)
     for (size_t i = 0; i < ATL_COUNT(nodes); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         const char *form = atl_arena_format(&arena, "node=%s&vmid=100&vmid=101&current=1", nodes[i]);
-        Atoll__Site__V1__Call call = pb_site_call();
+        auto call = pb_site_call();
         struct site_request request;
         struct site_target target = {0};
         pb_site_call_set_verb(&call, "GET");

@@ -125,7 +125,7 @@ static void refresh(struct sim *sim, enum site_verb verb, int64_t before)
         .has_answered = !sim->is_lost && verb != SITE_RECOVER, .now = ++sim->now, .before = before};
     for (uint32_t i = 0; sight.has_answered && i < GUESTS; i++) {
         const struct guest *guest = &sim->guests[THERE][i];
-        Atoll__Recovery__V1__Member *member = pb_recovery_member_new(&sim->arena);
+        auto member = pb_recovery_member_new(&sim->arena);
         member->vmid = FIRST_ID + i;
         member->identity = guest->identity;
         pb_recovery_member_set_type(member, "qemu");

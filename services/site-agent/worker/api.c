@@ -109,7 +109,7 @@ enum atl_code site_api_read_link(const struct site_api *api, const Atoll__Site__
                                  struct atl_error *err)
 {
     const struct site_api here = site_api_of(api->call, api->scratch, NULL);
-    Atoll__Site__V1__SiteRequest request = pb_site_site_request();
+    auto request = pb_site_site_request();
     pb_site_site_request_set_site(&request, api->site);
     return ATL_CALL(site_client(&here), site_v1_View_Get, &request, ret_link, err);
 }
@@ -167,7 +167,7 @@ enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs, st
 enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *ret_index,
                                     struct atl_error *err)
 {
-    Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
+    auto request = pb_cluster_list_resources_request();
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     pb_cluster_list_resources_request_set_type(&request, "vm");
     ATL_TRY(ATL_CALL(site_client(api), cluster_v1_Cluster_ListResources, &request, &guests, err));
@@ -183,7 +183,7 @@ enum atl_code site_api_index_seen(const struct site_api *api, struct atl_map *re
                                   struct atl_error *err)
 {
     const struct site_api here = site_api_of(api->call, api->scratch, NULL);
-    Atoll__Site__V1__Query query = pb_site_query();
+    auto query = pb_site_query();
     const Atoll__Site__V1__ResourceList *rows = NULL;
     pb_site_query_set_site(&query, api->site);
     pb_site_query_set_type(&query, "vm");
@@ -208,8 +208,8 @@ struct site_guest site_guest_find(const struct site_api *api, const struct atl_m
 
 static bool read_host(const struct site_api *api, struct site_host *host)
 {
-    Atoll__Storage__V1__ListOnNodeRequest storages = pb_storage_list_on_node_request();
-    Atoll__Network__V1__ListRequest bridges = pb_network_list_request();
+    auto storages = pb_storage_list_on_node_request();
+    auto bridges = pb_network_list_request();
     pb_storage_list_on_node_request_set_node(&storages, host->node);
     pb_storage_list_on_node_request_set_enabled(&storages, true);
     pb_network_list_request_set_node(&bridges, host->node);

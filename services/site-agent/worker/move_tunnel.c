@@ -22,7 +22,7 @@ static bool lacks_store(const struct site_tunnel_move *move, const char *gateway
 {
     const char *node = move->proposal->target_node;
     const struct site_host *host = node != NULL ? ATL_FIND(hosts->items, hosts->count, node, node) : NULL;
-    Atoll__Datastore__V1__NodeRequest request = pb_datastore_node_request();
+    auto request = pb_datastore_node_request();
     const Atoll__Datastore__V1__ListReply *stores = NULL;
     pb_datastore_node_request_set_node(&request, gateway);
     return host != NULL && site_tunnel_needs_copy(devices, host) &&
@@ -58,7 +58,7 @@ struct access {
 
 static enum atl_code grant_role(const struct access *access, const char *path, struct atl_error *err)
 {
-    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    auto request = pb_access_update_acl_request();
     pb_access_update_acl_request_set_path(&request, path);
     pb_access_update_acl_request_set_tokens(&request, access->tokenid);
     pb_access_update_acl_request_set_roles(&request, access->token.name);
@@ -100,7 +100,7 @@ static enum atl_code open_access(const struct site_tunnel_move *move, struct acc
         atl_task_log(access->api->call->task,
                      "the token of the move gets Sys.Modify on /, because of the setting '%s'", host_need);
 
-    Atoll__Access__V1__CreateRoleRequest role = pb_access_create_role_request();
+    auto role = pb_access_create_role_request();
     pb_access_create_role_request_set_roleid(&role, access->token.name);
     pb_access_create_role_request_set_privs(&role, host_need != NULL ? PRIVILEGES ",Sys.Modify" : PRIVILEGES);
     ATL_TRY(ATL_CALL(site_client(access->api), access_v1_Access_CreateRole, &role, NULL, err));
@@ -112,7 +112,7 @@ static enum atl_code open_access(const struct site_tunnel_move *move, struct acc
 
 static bool close_access(const struct access *access)
 {
-    Atoll__Access__V1__DeleteRoleRequest role = pb_access_delete_role_request();
+    auto role = pb_access_delete_role_request();
     pb_access_delete_role_request_set_roleid(&role, access->token.name);
     return (!access->has_token || site_token_delete(access->api, &access->token) == ATL_OK) &&
            (!access->has_role ||
@@ -122,13 +122,13 @@ static bool close_access(const struct access *access)
 enum atl_code site_move_start_migration(const struct site_tunnel_move *move, struct site_endpoint endpoint,
                                         bool vm_may_run, const char **ret_upid, struct atl_error *err)
 {
-    Atoll__Remote__V1__Endpoint peer = pb_remote_endpoint();
+    auto peer = pb_remote_endpoint();
     peer.apitoken = atl_arena_format(move->guest->api->scratch, "PVEAPIToken=%s", endpoint.token);
     pb_remote_endpoint_set_host(&peer, endpoint.address->host);
     pb_remote_endpoint_set_port(&peer, endpoint.address->port);
     pb_remote_endpoint_set_fingerprint(&peer, endpoint.fingerprint[0] != '\0' ? endpoint.fingerprint : NULL);
 
-    Atoll__Remote__V1__Target target = pb_remote_target();
+    auto target = pb_remote_target();
     target.endpoint = &peer;
     target.has_remove = target.remove = move->in->delete_;
     pb_remote_target_set_vmid(&target, move->proposal->target_vmid);

@@ -51,7 +51,7 @@ static enum atl_code list_own_addresses(const struct site_api *here, char **ret_
 static enum atl_code grant_user(const struct site_api *here, const char *user, const char *path,
                                 const char *role, struct atl_error *err)
 {
-    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    auto request = pb_access_update_acl_request();
     pb_access_update_acl_request_set_path(&request, path);
     pb_access_update_acl_request_set_users(&request, user);
     pb_access_update_acl_request_set_roles(&request, role);
@@ -63,12 +63,12 @@ static enum atl_code create_account(const struct site_api *here, const char *use
                                     struct atl_error *err)
 {
     const struct atl_client *client = site_client(here);
-    Atoll__Access__V1__GetUserRequest query = pb_access_get_user_request();
+    auto query = pb_access_get_user_request();
     pb_access_get_user_request_set_userid(&query, user);
     if (ATL_CALL(client, access_v1_Access_GetUser, &query, NULL, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "name",
                         "the user %s exists; choose another name, or delete that user to end its link", user);
-    Atoll__Access__V1__CreateUserRequest creation = pb_access_create_user_request();
+    auto creation = pb_access_create_user_request();
     pb_access_create_user_request_set_userid(&creation, user);
     creation.comment = atl_arena_format(here->scratch, "Another site, invited by %s", here->person);
     ATL_TRY(ATL_CALL(client, access_v1_Access_CreateUser, &creation, NULL, err));
@@ -78,7 +78,7 @@ static enum atl_code create_account(const struct site_api *here, const char *use
             ATL_OK ||
         grant_user(here, user, "/sites", "NoAccess", err) != ATL_OK ||
         grant_user(here, user, "/", "Administrator", err) != ATL_OK) {
-        Atoll__Access__V1__DeleteUserRequest deletion = pb_access_delete_user_request();
+        auto deletion = pb_access_delete_user_request();
         pb_access_delete_user_request_set_userid(&deletion, user);
         (void)!ATL_CALL(client, access_v1_Access_DeleteUser, &deletion, NULL, NULL);
         return err->code;
@@ -92,7 +92,7 @@ static enum atl_code invite(struct atl_oneshot *call, const Atoll__Site__V1__Inv
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const struct site_api here = site_api_of(call, &scratch, NULL);
-    Atoll__Site__V1__Invitation invitation = pb_site_invitation();
+    auto invitation = pb_site_invitation();
     struct site_addresses addresses;
     invitation.addresses = in->addresses;
     if (in->addresses == NULL)
@@ -104,7 +104,7 @@ static enum atl_code invite(struct atl_oneshot *call, const Atoll__Site__V1__Inv
     const char *name = in->name ?: atl_arena_strndup(call->arena, atl_random_uuid(random), 6);
     ATL_TRY(
         create_account(&here, atl_arena_format(call->arena, "site-%s@pve", name), &invitation.token, err));
-    Atoll__Site__V1__InviteReply *reply = pb_site_invite_reply_new(call->arena);
+    auto reply = pb_site_invite_reply_new(call->arena);
     reply->invitation = site_invitation_write(&invitation, call->arena);
     call->output = &reply->base;
     return ATL_OK;
@@ -137,7 +137,7 @@ static enum atl_code use_invitation(struct atl_oneshot *call, const char *text, 
 /* A new token must work. Other settings may change while the site is away. */
 static enum atl_code check_site(struct atl_oneshot *call, struct atl_change *change, struct atl_error *err)
 {
-    Atoll__Site__V1__ProbeRequest probe = pb_site_probe_request();
+    auto probe = pb_site_probe_request();
     const char *invitation = atl_message_text(change->table, change->input, "invitation", call->arena);
     probe.site = change->after;
     if (strcmp(probe.site->site, SITE_LOCAL) == 0)

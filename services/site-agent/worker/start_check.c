@@ -16,8 +16,8 @@ static enum atl_code ask_own_node(const struct site_api *api, const Atoll__Start
 {
     struct atl_arena *arena = api->scratch;
     const struct atl_list assumed = atl_list_from_text(asked->assumed, arena);
-    Atoll__Start__V1__GuestFile file = pb_start_guest_file();
-    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
+    auto file = pb_start_guest_file();
+    auto request = pb_start_check_request();
     const ProtobufCMessage *output = NULL;
     file.vmid = asked->vmid;
     file.is_vm = strcmp(asked->type, "qemu") == 0;
@@ -27,7 +27,7 @@ static enum atl_code ask_own_node(const struct site_api *api, const Atoll__Start
     ATL_TRY(site_api_send(api, asked->node, ATL_REQUEST(start_v1_StartChecks_Check, &request), &output, err));
 
     const Atoll__Start__V1__CheckReply *reply = (const void *)output;
-    Atoll__Start__V1__Verdict *verdict = pb_start_verdict_new(arena);
+    auto verdict = pb_start_verdict_new(arena);
     for (size_t i = 0; i < reply->n_finding; i++)
         (reply->finding[i]->is_fault ? pb_start_verdict_add_faults : pb_start_verdict_add_warnings)(
             verdict, arena, NULL, reply->finding[i]->text);
@@ -40,7 +40,7 @@ enum atl_code site_guest_check_start(const struct site_guest *guest, const char 
                                      const Atoll__Start__V1__Verdict **ret_verdict, struct atl_error *err)
 {
     const struct site_api *api = guest->api;
-    Atoll__Start__V1__SettingsRequest request = pb_start_settings_request();
+    auto request = pb_start_settings_request();
     struct atl_list assumed = {0};
     for (size_t i = 0; i < devices->count; i++)
         if (is_assumed(&devices->items[i], guest->type))

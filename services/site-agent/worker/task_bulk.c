@@ -43,7 +43,7 @@ static enum atl_code check_bulk(struct atl_oneshot *call, const Atoll__Site__V1_
                      call->arena);
 
     /* The worker acts as root in this cluster. site-agent answers the other question without the site. */
-    Atoll__Access__V1__GetPermissionsRequest request = pb_access_get_permissions_request();
+    auto request = pb_access_get_permissions_request();
     pb_access_get_permissions_request_set_path(&request, "/");
     for (size_t i = 0; i < sites.count; i++) {
         const struct site_api api = site_api_of(call, &scratch, sites.items[i]);

@@ -101,7 +101,7 @@ static void check_address(struct move *move)
     const char *node = move->is_import ? caller->gateway : move->guest.node;
     struct atl_arena *arena = &move->scratch;
     struct atl_error error = {0};
-    Atoll__Recovery__V1__ReachRequest request = pb_recovery_reach_request();
+    auto request = pb_recovery_reach_request();
     const Atoll__Recovery__V1__ReachReply *result = NULL;
     pb_recovery_reach_request_set_node(&request, node);
     pb_recovery_reach_request_set_address(&request, move->address.authority);
@@ -258,7 +258,7 @@ static enum atl_code start_import(struct move *move, const char *token, bool is_
     static const char *const skipped[] = {"storages", "accounts", "sdn", "ha", "jobs", "settings"};
     struct atl_arena *arena = &move->scratch;
     const Atoll__Site__V1__MoveProposal *proposal = move->proposal;
-    Atoll__Import__V1__ImportRequest request = pb_import_import_request();
+    auto request = pb_import_import_request();
     pb_import_import_request_set_source(&request, move->address.authority);
     pb_import_import_request_set_token(&request, token);
     pb_import_import_request_set_fingerprint(&request, move->fingerprint);
@@ -299,7 +299,7 @@ static enum atl_code delete_token(const struct move *move)
 static enum atl_code read_report(const struct move *move, const char *upid,
                                  const Atoll__Import__V1__Report **ret_report, struct atl_error *err)
 {
-    Atoll__Import__V1__ReportRequest request = pb_import_report_request();
+    auto request = pb_import_report_request();
     pb_import_report_request_set_upid(&request, upid);
     return ATL_CALL(site_client(&move->to.api), import_v1_Pve_GetReport, &request, ret_report, err);
 }

@@ -64,7 +64,7 @@ static enum atl_code upgrade_site(struct atl_oneshot *call, const Atoll__Site__V
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     struct site_api api = site_api_of(call, &scratch, in->sites[index]);
     api.patience = RESTART_PATIENCE;
-    Atoll__Node__V1__UpgradeRequest request = pb_node_upgrade_request();
+    auto request = pb_node_upgrade_request();
     pb_node_upgrade_request_set_all(&request, true);
     request.restart = in->restart;
     ATL_TRY(ATL_CALL(site_client(&api), node_v1_NodeUpgrades_Upgrade, &request, NULL, err));

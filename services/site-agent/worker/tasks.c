@@ -24,7 +24,7 @@ static enum atl_code request_stop(const struct site_api *api, const char *upid, 
 {
     struct atl_upid parts;
     ATL_TRY(atl_upid_from_text(upid, &parts, err));
-    Atoll__Task__V1__StopRequest request = pb_task_stop_request();
+    auto request = pb_task_stop_request();
     pb_task_stop_request_set_node(&request, parts.node);
     pb_task_stop_request_set_upid(&request, upid);
     return ATL_CALL(site_client(api), task_v1_Tasks_Stop, &request, NULL, err);

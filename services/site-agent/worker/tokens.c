@@ -14,7 +14,7 @@ struct site_token site_token_for_move(const char *owner, int64_t life_s, struct 
 enum atl_code site_token_create(const struct site_api *api, const struct site_token *token,
                                 const char **ret_text, struct atl_error *err)
 {
-    Atoll__Access__V1__CreateTokenRequest request = pb_access_create_token_request();
+    auto request = pb_access_create_token_request();
     const Atoll__Access__V1__CreateTokenReply *reply = NULL;
     pb_access_create_token_request_set_userid(&request, token->user);
     pb_access_create_token_request_set_tokenid(&request, token->name);
@@ -28,7 +28,7 @@ enum atl_code site_token_create(const struct site_api *api, const struct site_to
 
 enum atl_code site_token_delete(const struct site_api *api, const struct site_token *token)
 {
-    Atoll__Access__V1__DeleteTokenRequest request = pb_access_delete_token_request();
+    auto request = pb_access_delete_token_request();
     pb_access_delete_token_request_set_userid(&request, token->user);
     pb_access_delete_token_request_set_tokenid(&request, token->name);
     return ATL_CALL(site_client(api), access_v1_Access_DeleteToken, &request, NULL, NULL);

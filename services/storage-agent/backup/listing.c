@@ -30,7 +30,7 @@ static void add_present_guest(const char *path, const struct atl_file *file, voi
 
     const struct atl_file *record =
         atl_tree_cache_get(search->job->agent->tree_cache, atl_retired_path(vmid, arena));
-    Atoll__Storage__V1__PresentGuest *guest = pb_storage_present_guest_new(arena);
+    auto guest = pb_storage_present_guest_new(arena);
     guest->vmid = vmid;
     guest->time = record != NULL ? atl_retired_read(record->bytes, arena).time : 0;
     guest->identity = atl_guest_identity_read(file->bytes, file->size, vmid, arena);
@@ -43,7 +43,7 @@ static void add_deleted(struct guest_search *search, const struct atl_former_gue
     struct atl_arena *arena = &search->job->arena;
     if (former->identity == NULL)
         return;
-    Atoll__Storage__V1__DeletedGuest *guest = pb_storage_deleted_guest_new(arena);
+    auto guest = pb_storage_deleted_guest_new(arena);
     guest->identity = atl_arena_strdup(arena, former->identity);
     guest->time = former->time;
     pb_storage_deleted_guest_set_is_in_bin(guest, vmid == 0);

@@ -97,7 +97,7 @@ static void ask_for_backups(struct inventory_op *op, const struct storage_defini
     struct source_call *call = atl_arena_new(op->arena, struct source_call);
     *call = (struct source_call){op->items[op->count - 1], atl_arena_strdup(op->arena, node)};
 
-    Atoll__Storage__V1__ListContentRequest list = pb_storage_list_content_request();
+    auto list = pb_storage_list_content_request();
     list.node = call->node;
     list.storage = call->asked->source.storage;
     pb_storage_list_content_request_set_content(&list, "backup");

@@ -38,7 +38,7 @@ static void submit_on_backup(struct storage_job *job, const char *volid, void (*
 
 static void describe_place(struct storage_job *job, const struct storage_info *info, int64_t time)
 {
-    Atoll__Backup__V1__BackupPlace *place = pb_backup_backup_place_new(&job->arena);
+    auto place = pb_backup_backup_place_new(&job->arena);
     place->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
     place->format = atl_arena_strdup(&job->arena, storage_volume_format(&job->volume));
     place->kind = atl_arena_strdup(&job->arena, storage_backup_kind(&job->volume));
@@ -136,13 +136,13 @@ static Atoll__Backup__V1__ListBackupsReply *answer_backups(struct storage_job *j
                                                            const struct storage_backups *backups,
                                                            bool only_removed)
 {
-    Atoll__Backup__V1__ListBackupsReply *reply = pb_backup_list_backups_reply_new(&job->arena);
+    auto reply = pb_backup_list_backups_reply_new(&job->arena);
     reply->backup = atl_arena_array(&job->arena, Atoll__Backup__V1__Backup *, backups->count + 1);
     for (size_t i = 0; i < backups->count; i++) {
         const struct storage_backup *backup = &backups->items[i];
         if (only_removed && backup->mark != STORAGE_REMOVE)
             continue;
-        Atoll__Backup__V1__Backup *row = pb_backup_backup_new(&job->arena);
+        auto row = pb_backup_backup_new(&job->arena);
         row->volid = atl_arena_strdup(&job->arena, backup->volid);
         row->kind = atl_arena_strdup(&job->arena, backup->kind);
         if (backup->vmid != 0)

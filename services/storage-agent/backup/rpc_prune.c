@@ -103,13 +103,13 @@ static void answer_preview(struct storage_job *job)
 {
     const struct storage_backups *backups = job->extra;
     struct storage_inventory *owners = storage_read_owners(job, backups->vmid);
-    Atoll__Storage__V1__PreviewPruneReply *reply = pb_storage_preview_prune_reply_new(&job->arena);
+    auto reply = pb_storage_preview_prune_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__PruneRow *, backups->count + 1);
     for (size_t i = 0; i < backups->count; i++) {
         const struct storage_backup *backup = &backups->items[i];
         if (storage_check_backup(job, owners, backup, NULL) != ATL_OK)
             continue;
-        Atoll__Storage__V1__PruneRow *row = pb_storage_prune_row_new(&job->arena);
+        auto row = pb_storage_prune_row_new(&job->arena);
         row->volid = atl_arena_strdup(&job->arena, backup->volid);
         row->type = atl_arena_strdup(&job->arena, backup->kind);
         row->mark = atl_arena_strdup(&job->arena, storage_mark_to_text(backup->mark));
@@ -148,7 +148,7 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__PruneJob spec = pb_storage_prune_job();
+    auto spec = pb_storage_prune_job();
     spec.storage_cfg = job->config.text;
     spec.storage = prune->storage;
     spec.retention = atl_arena_strdup(&job->arena, retention_of(job));

@@ -35,10 +35,10 @@ static void list_stores(struct storage_job *job)
     /* The server's refusal must not look like a refusal of Atoll's user. */
     if (atl_pbs_client_call(client, &call, &rows, &cause) != ATL_OK)
         job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "cannot use the backup server: %s", cause.text);
-    Atoll__Storage__V1__Datastores *reply = pb_storage_datastores_new(&job->arena);
+    auto reply = pb_storage_datastores_new(&job->arena);
     const size_t count = json_object_is_type(rows, json_type_array) ? json_object_array_length(rows) : 0;
     for (size_t i = 0, capacity = 0; i < count && i < STORES_MAX; i++) {
-        Atoll__Storage__V1__Datastore *store = pb_storage_datastore_new(&job->arena);
+        auto store = pb_storage_datastore_new(&job->arena);
         store->store = copy_text(json_object_array_get_idx(rows, i), "store", &job->arena);
         store->comment = copy_text(json_object_array_get_idx(rows, i), "comment", &job->arena);
         if (store->store != NULL)

@@ -55,7 +55,7 @@ static void add_key(Atoll__Storage__V1__ListKeysReply *reply, const char *key, b
     for (size_t i = 0; i < reply->n_entry; i++)
         if (strcmp(reply->entry[i]->fingerprint, fingerprint) == 0)
             return;
-    Atoll__Storage__V1__KeyRow *row = pb_storage_key_row_new(arena);
+    auto row = pb_storage_key_row_new(arena);
     row->key = atl_arena_strdup(arena, key);
     for (char *end = strpbrk(row->key, "\r\n"); end != NULL; end = strpbrk(end, "\r\n"))
         *end = ' '; /* the command line prints one key per line */
@@ -72,7 +72,7 @@ static void handle_list_keys(struct storage_agent *agent, struct atl_request *re
         return;
     storage_read_secrets(job->agent, &job->config, &job->arena);
     const struct storage_keyring *keyring = job->config.keyring;
-    Atoll__Storage__V1__ListKeysReply *reply = pb_storage_list_keys_reply_new(&job->arena);
+    auto reply = pb_storage_list_keys_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__KeyRow *, keyring->count + 1);
     job->output = &reply->base;
     job->code = storage_config_require(&job->config, in->storage, &job->storage, &job->err);
@@ -99,7 +99,7 @@ static enum atl_code handle_add_namespace(struct storage_agent *agent, struct at
 
     const Atoll__Storage__V1__Config *old = storage_settings(parent);
     const bool is_top = old->namespace_ == NULL || strcmp(old->namespace_, "/") == 0;
-    Atoll__Storage__V1__CreateRequest *create = pb_storage_create_request_new(arena);
+    auto create = pb_storage_create_request_new(arena);
     Atoll__Storage__V1__Config *settings = create->config = pb_storage_config_new(arena);
     create->storage = in->name;
     pb_storage_create_request_set_type(create, parent->type_name);

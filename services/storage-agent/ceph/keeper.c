@@ -84,7 +84,7 @@ static void on_timer(void *user)
         return;
 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Ceph__V1__UpkeepRequest request = pb_ceph_upkeep_request();
+    auto request = pb_ceph_upkeep_request();
     pb_ceph_upkeep_request_set_wants_noout(&request, is_away(keeper, &arena));
     pb_ceph_upkeep_request_set_waits_for_osds(&request,
                                               atl_clock_monotonic() < keeper->started_at + OSDS_TIMEOUT);

@@ -18,7 +18,7 @@ static void identify(struct storage_job *job)
     if (job->code != ATL_OK)
         return;
 
-    Atoll__Ceph__V1__Text *answer = pb_ceph_text_new(&job->arena);
+    auto answer = pb_ceph_text_new(&job->arena);
     answer->text = reply->findings[0]->name;
     job->output = &answer->base;
 }

@@ -26,7 +26,7 @@ static void rpc_get_identity(struct storage_agent *agent, struct atl_request *re
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__StorageIdentity *reply = pb_storage_storage_identity_new(&job->arena);
+    auto reply = pb_storage_storage_identity_new(&job->arena);
     reply->id = atl_arena_alloc(&job->arena, ATL_DIGEST_SIZE);
     storage_identity(job->storage, job->agent->node, reply->id);
     pb_storage_storage_identity_set_type(reply, job->storage->type_name);

@@ -88,7 +88,7 @@ static enum atl_code plan_copy(struct storage_job *job, Atoll__Storage__V1__Copy
 void storage_rpc_copy_volume(struct storage_agent *agent, struct atl_request *request,
                              const Atoll__Storage__V1__CopyContentRequest *in)
 {
-    Atoll__Storage__V1__CopyVolumeJob spec = pb_storage_copy_volume_job();
+    auto spec = pb_storage_copy_volume_job();
     struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;

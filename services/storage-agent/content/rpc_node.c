@@ -94,7 +94,7 @@ static struct status read_status(struct storage_job *job, const struct storage_d
 static Atoll__Storage__V1__OnNodeRowFormats *formats_of(const struct storage_definition *storage,
                                                         struct atl_arena *arena)
 {
-    Atoll__Storage__V1__OnNodeRowFormats *formats = pb_storage_on_node_row_formats_new(arena);
+    auto formats = pb_storage_on_node_row_formats_new(arena);
     formats->default_ = atl_arena_strdup(arena, storage_format_to_text(storage->default_format));
     formats->supported = atl_arena_array(arena, char *, STORAGE_FORMATS);
     for (uint32_t i = 0; storage->type != NULL && i < STORAGE_FORMATS; i++) {
@@ -117,7 +117,7 @@ static char *older_formats_of(const Atoll__Storage__V1__OnNodeRowFormats *format
 static Atoll__Storage__V1__OnNodeRow *row_of(struct storage_job *job,
                                              const struct storage_definition *storage, bool formats)
 {
-    Atoll__Storage__V1__OnNodeRow *row = pb_storage_on_node_row_new(&job->arena);
+    auto row = pb_storage_on_node_row_new(&job->arena);
     const struct status status = read_status(job, storage);
     const struct storage_usage usage = status.usage;
     row->storage = atl_arena_strdup(&job->arena, storage->id);
@@ -152,7 +152,7 @@ static void list_on_node(struct storage_job *job)
 {
     const Atoll__Storage__V1__ListOnNodeRequest *list = (const void *)job->input;
     const bool *visible = job->extra;
-    Atoll__Storage__V1__ListOnNodeReply *reply = pb_storage_list_on_node_reply_new(&job->arena);
+    auto reply = pb_storage_list_on_node_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__OnNodeRow *, job->config.count + 1);
     for (size_t i = 0; i < job->config.count; i++) {
         if (visible[i] && matches_filter(job, &job->config.storages[i], list))
@@ -180,7 +180,7 @@ static void rpc_list_on_node(struct storage_agent *agent, struct atl_request *re
 static void get_status(struct storage_job *job)
 {
     const struct storage_definition *storage = job->storage;
-    Atoll__Storage__V1__GetStatusReply *reply = pb_storage_get_status_reply_new(&job->arena);
+    auto reply = pb_storage_get_status_reply_new(&job->arena);
     const struct status status = read_status(job, storage);
     const struct storage_usage usage = status.usage;
     reply->storage = reply->name = atl_arena_strdup(&job->arena, storage->id);
@@ -263,7 +263,7 @@ static bool add_row(const struct storage_volume *volume, const struct storage_in
         return true;
     if (content->vmid != 0 && content->vmid != volume->vmid)
         return true;
-    Atoll__Storage__V1__ContentRow *row = pb_storage_content_row_new(arena);
+    auto row = pb_storage_content_row_new(arena);
     const struct storage_volume named = storage_volume_with_base(volume, info->backing);
     row->volid = atl_arena_strdup(arena, storage_volume_to_text(&named, arena));
     if (named.parent[0] != '\0')
@@ -369,7 +369,7 @@ static void on_content_listed(struct storage_job *job)
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__ListContentReply *reply = pb_storage_list_content_reply_new(&job->arena);
+    auto reply = pb_storage_list_content_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__ContentRow *, content->count + 1);
     struct storage_inventory *owners = NULL;
     bool has_backup = false;
@@ -424,7 +424,7 @@ static void allocate_volume(struct storage_job *job)
         job->code = job->driver->alloc(job->storage, plan, NULL, &volume, &job->err);
     if (job->code != ATL_OK)
         return;
-    Atoll__Storage__V1__AllocateReply *reply = pb_storage_allocate_reply_new(&job->arena);
+    auto reply = pb_storage_allocate_reply_new(&job->arena);
     reply->value = atl_arena_strdup(&job->arena, storage_volume_to_text(&volume, &job->arena));
     job->output = &reply->base;
 }
@@ -485,7 +485,7 @@ static void get_volume(struct storage_job *job)
     job->code = job->driver->inspect(job->storage, &job->volume, &info, &job->err);
     if (job->code != ATL_OK)
         return;
-    Atoll__Storage__V1__GetVolumeReply *reply = pb_storage_get_volume_reply_new(&job->arena);
+    auto reply = pb_storage_get_volume_reply_new(&job->arena);
     const char *path =
         info.path[0] != '\0' ? info.path : job->driver->locate(job->storage, &job->volume, &job->arena).path;
     reply->path = atl_arena_copy_text(&job->arena, path);
@@ -526,7 +526,7 @@ static void update_volume(struct storage_job *job)
     if (job->code == ATL_OK)
         job->code = job->driver->mark(job->storage, &job->volume, update->notes,
                                       update->has_protected_ ? &protected : NULL, &job->err);
-    Atoll__Task__V1__Nothing *nothing = pb_task_nothing_new(&job->arena);
+    auto nothing = pb_task_nothing_new(&job->arena);
     job->output = &nothing->base;
 }
 
@@ -563,7 +563,7 @@ struct delayed {
 
 static void delay_end(struct delayed *delayed, bool ended)
 {
-    Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
+    auto reply = pb_task_task_ref();
     atl_request_on_cancel(delayed->request, NULL, NULL);
     atl_timer_free(delayed->timer);
     reply.upid = ended ? NULL : delayed->upid;
@@ -617,7 +617,7 @@ static void start_removal(struct storage_job *job)
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__RemoveJob spec = pb_storage_remove_job();
+    auto spec = pb_storage_remove_job();
     struct storage_usage usage = {0};
     spec.storage_cfg = job->config.text;
     pb_storage_remove_job_set_is_active(&spec, storage_manages(job->storage, &job->volume) &&

@@ -17,7 +17,7 @@ struct scan_op {
 static void run_scan(struct storage_job *job)
 {
     struct scan_op *op = job->extra;
-    Atoll__Storage__V1__Entry entry = pb_storage_entry();
+    auto entry = pb_storage_entry();
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     entry.config = &op->settings;
     const struct storage_definition storage = {
@@ -43,9 +43,9 @@ static void start_scan(void *agent, struct atl_request *request, const ProtobufC
 static void answer_nfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                        size_t count)
 {
-    Atoll__Storage__V1__NfsExports *reply = pb_storage_nfs_exports_new(&job->arena);
+    auto reply = pb_storage_nfs_exports_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__NfsExport *row = pb_storage_nfs_export_new(&job->arena);
+        auto row = pb_storage_nfs_export_new(&job->arena);
         row->path = findings[i]->name;
         pb_storage_nfs_export_set_options(row, findings[i]->detail ?: "");
         pb_storage_nfs_exports_add_entry(reply, &job->arena, &capacity, row);
@@ -64,9 +64,9 @@ static void handle_nfs(struct storage_agent *agent, struct atl_request *request,
 static void answer_cifs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                         size_t count)
 {
-    Atoll__Storage__V1__CifsShares *reply = pb_storage_cifs_shares_new(&job->arena);
+    auto reply = pb_storage_cifs_shares_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__CifsShare *row = pb_storage_cifs_share_new(&job->arena);
+        auto row = pb_storage_cifs_share_new(&job->arena);
         row->share = findings[i]->name;
         pb_storage_cifs_share_set_description(row, findings[i]->detail ?: "");
         pb_storage_cifs_shares_add_entry(reply, &job->arena, &capacity, row);
@@ -88,9 +88,9 @@ static void handle_cifs(struct storage_agent *agent, struct atl_request *request
 static void answer_glusterfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                              size_t count)
 {
-    Atoll__Storage__V1__GlusterVolumes *reply = pb_storage_gluster_volumes_new(&job->arena);
+    auto reply = pb_storage_gluster_volumes_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__GlusterVolume *row = pb_storage_gluster_volume_new(&job->arena);
+        auto row = pb_storage_gluster_volume_new(&job->arena);
         row->volname = findings[i]->name;
         pb_storage_gluster_volumes_add_entry(reply, &job->arena, &capacity, row);
     }
@@ -108,9 +108,9 @@ static void handle_glusterfs(struct storage_agent *agent, struct atl_request *re
 static void answer_lvm(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                        size_t count)
 {
-    Atoll__Storage__V1__VolumeGroups *reply = pb_storage_volume_groups_new(&job->arena);
+    auto reply = pb_storage_volume_groups_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__VolumeGroup *row = pb_storage_volume_group_new(&job->arena);
+        auto row = pb_storage_volume_group_new(&job->arena);
         row->vg = findings[i]->name;
         pb_storage_volume_groups_add_entry(reply, &job->arena, &capacity, row);
     }
@@ -127,9 +127,9 @@ static void handle_lvm(struct storage_agent *agent, struct atl_request *request,
 static void answer_lvmthin(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                            size_t count)
 {
-    Atoll__Storage__V1__ThinPools *reply = pb_storage_thin_pools_new(&job->arena);
+    auto reply = pb_storage_thin_pools_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__ThinPool *row = pb_storage_thin_pool_new(&job->arena);
+        auto row = pb_storage_thin_pool_new(&job->arena);
         row->lv = findings[i]->name;
         pb_storage_thin_pools_add_entry(reply, &job->arena, &capacity, row);
     }
@@ -147,9 +147,9 @@ static void handle_lvmthin(struct storage_agent *agent, struct atl_request *requ
 static void answer_iscsi(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                          size_t count)
 {
-    Atoll__Storage__V1__IscsiTargets *reply = pb_storage_iscsi_targets_new(&job->arena);
+    auto reply = pb_storage_iscsi_targets_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__IscsiTarget *row = pb_storage_iscsi_target_new(&job->arena);
+        auto row = pb_storage_iscsi_target_new(&job->arena);
         row->target = findings[i]->name;
         row->portal = findings[i]->detail;
         pb_storage_iscsi_targets_add_entry(reply, &job->arena, &capacity, row);
@@ -168,9 +168,9 @@ static void handle_iscsi(struct storage_agent *agent, struct atl_request *reques
 static void answer_zfs(struct storage_job *job, Atoll__Storage__V1__WorkerFinding *const *findings,
                        size_t count)
 {
-    Atoll__Storage__V1__ZfsPools *reply = pb_storage_zfs_pools_new(&job->arena);
+    auto reply = pb_storage_zfs_pools_new(&job->arena);
     for (size_t i = 0, capacity = 0; i < count; i++) {
-        Atoll__Storage__V1__ZfsPool *row = pb_storage_zfs_pool_new(&job->arena);
+        auto row = pb_storage_zfs_pool_new(&job->arena);
         row->pool = findings[i]->name;
         pb_storage_zfs_pools_add_entry(reply, &job->arena, &capacity, row);
     }

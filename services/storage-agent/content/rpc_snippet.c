@@ -35,7 +35,7 @@ static enum atl_code read_snippet(struct storage_job *job, Atoll__Storage__V1__S
 
 static void act_read(struct storage_job *job)
 {
-    Atoll__Storage__V1__Snippet *snippet = pb_storage_snippet_new(&job->arena);
+    auto snippet = pb_storage_snippet_new(&job->arena);
     job->code = read_snippet(job, snippet);
     job->output = &snippet->base;
 }
@@ -61,7 +61,7 @@ static void act_write(struct storage_job *job)
 {
     const Atoll__Storage__V1__WriteSnippetRequest *in =
         (const Atoll__Storage__V1__WriteSnippetRequest *)job->input;
-    Atoll__Storage__V1__Snippet old = pb_storage_snippet();
+    auto old = pb_storage_snippet();
     job->code = job->driver->activate(job->storage, &job->err);
     (void)pthread_mutex_lock(&write_lock);
     if (job->code == ATL_OK && in->digest != NULL)

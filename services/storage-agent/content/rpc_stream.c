@@ -52,7 +52,7 @@ void storage_rpc_export(struct storage_agent *agent, struct atl_request *request
     struct storage_job *job = storage_job_of_disk(agent, request, &in->base, in->volume);
     if (job == NULL)
         return;
-    Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
+    auto spec = pb_storage_stream_job();
     const enum storage_format format = storage_stream_format(in->format);
     spec.format = in->format;
     spec.snapshot = in->snapshot;
@@ -76,7 +76,7 @@ void storage_rpc_import_stream(struct storage_agent *agent, struct atl_request *
     struct storage_job *job = storage_job_of_disk(agent, request, &in->base, in->volume);
     if (job == NULL)
         return;
-    Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
+    auto spec = pb_storage_stream_job();
     spec.format = in->format;
     spec.snapshot = in->snapshot;
     pb_storage_stream_job_set_with_snapshots(&spec, in->with_snapshots);

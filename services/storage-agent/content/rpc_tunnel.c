@@ -25,7 +25,7 @@ static enum atl_code start_import(struct storage_job *job, const Atoll__Remote__
         return atl_fail(&job->err, ATL_E_DENIED, "export_formats",
                         "Permission check failed (/, Sys.Modify) for a stream of %s", accepted.stream);
 
-    Atoll__Storage__V1__StreamJob spec = pb_storage_stream_job();
+    auto spec = pb_storage_stream_job();
     spec.storage_cfg = job->config.text;
     spec.snapshot = in->snapshot;
     pb_storage_stream_job_set_volid(&spec, storage_volume_to_text(&accepted.volume, &job->arena));
@@ -39,7 +39,7 @@ static enum atl_code start_import(struct storage_job *job, const Atoll__Remote__
         job->agent->tasks, job->request,
         (struct atl_task_start){.type = "volimport", .id = in->storage, .spec = &spec.base}, upid,
         &job->err));
-    Atoll__Remote__V1__ImportReply reply = pb_remote_import_reply();
+    auto reply = pb_remote_import_reply();
     reply.upid = upid;
     reply.format = spec.format;
     return atl_request_reply(job->request, &reply.base);

@@ -440,7 +440,7 @@ static void on_slot_opened(struct storage_job *job)
 {
     struct stream *stream = job->extra;
     stream->busy = false;
-    Atoll__Storage__V1__UploadOffer *offer = pb_storage_upload_offer_new(&job->arena);
+    auto offer = pb_storage_upload_offer_new(&job->arena);
     offer->handle = stream->handle;
     if (job->code == ATL_OK && atl_request_principal(job->request)->node != NULL)
         job->code = offer_stream(job, stream, offer);
@@ -507,7 +507,7 @@ static struct stream *find_handle(const struct storage_uploads *uploads, const c
 void storage_rpc_upload_cancel(struct storage_agent *agent, struct atl_request *request,
                                const Atoll__Storage__V1__UploadCancelRequest *params)
 {
-    Atoll__Storage__V1__UploadCancelReply reply = pb_storage_upload_cancel_reply();
+    auto reply = pb_storage_upload_cancel_reply();
     struct stream *stream = find_handle(agent->uploads, params->handle);
     if (stream != NULL && stream->state != STREAM_CLAIMED)
         stream_refuse(stream, "the request was interrupted or rejected");
@@ -549,7 +549,7 @@ void storage_rpc_upload(struct storage_agent *agent, struct atl_request *request
         return;
     }
     atl_assert(stream != NULL);
-    Atoll__Storage__V1__CopyJob spec = pb_storage_copy_job();
+    auto spec = pb_storage_copy_job();
     spec.storage_cfg = job->config.text;
     spec.storage = upload->storage;
     spec.folder = stream->slot.folder;

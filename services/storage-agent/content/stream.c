@@ -23,7 +23,7 @@ bool storage_stream_is_native(const char *text)
 /* The clean-up of a tunnel that has ended may have missed the volume, so the task removes it again. */
 static enum atl_code answer_tunnel(struct storage_stream *stream, enum atl_code code, struct atl_error *err)
 {
-    Atoll__Remote__V1__Imported answer = pb_remote_imported();
+    auto answer = pb_remote_imported();
     if (code == ATL_OK)
         pb_remote_imported_set_volid(&answer, stream->imported);
     else

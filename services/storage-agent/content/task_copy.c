@@ -31,7 +31,7 @@ static enum atl_code call_agent(struct copy_op *op, const char *node, const stru
 
 static void cancel_job(struct copy_op *op, const char *node, char *job)
 {
-    Atoll__Storage__V1__ImportCancelRequest request = pb_storage_import_cancel_request();
+    auto request = pb_storage_import_cancel_request();
     const ProtobufCMessage *output = NULL;
     request.job = job; /* after a failure, the job ends with its timeout */
     (void)call_agent(op, node, &atl_rpc_storage_v1_Volumes_ImportCancel, &request.base, &output, NULL);
@@ -39,7 +39,7 @@ static void cancel_job(struct copy_op *op, const char *node, char *job)
 
 static enum atl_code wait_for_job(struct copy_op *op, char *job, struct atl_error *err)
 {
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+    auto request = pb_storage_import_wait_request();
     enum atl_code code = ATL_OK;
     request.job = job;
     pb_storage_import_wait_request_set_wait_ms(&request, WAIT_MS);
@@ -70,7 +70,7 @@ static const char *purpose_of(const struct copy_op *op)
 
 static enum atl_code copy_disk(struct copy_op *op, const char **ret_volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+    auto request = pb_storage_copy_volume_request();
     const ProtobufCMessage *output = NULL;
     request.volid = op->job->volid;
     request.storage = op->target.storage;
@@ -88,7 +88,7 @@ static enum atl_code copy_disk(struct copy_op *op, const char **ret_volid, struc
 static enum atl_code send_to_receiver(struct copy_op *op, const Atoll__Storage__V1__ReceiveReply *receiver,
                                       struct atl_error *err)
 {
-    Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
+    auto request = pb_storage_send_request();
     const ProtobufCMessage *output = NULL;
     if (strcmp(receiver->volid, op->job->target) != 0)
         return atl_fail(err, ATL_E_EXISTS, "target",
@@ -103,7 +103,7 @@ static enum atl_code send_to_receiver(struct copy_op *op, const Atoll__Storage__
 
 static enum atl_code send_disk(struct copy_op *op, struct atl_error *err)
 {
-    Atoll__Storage__V1__ReceiveRequest request = pb_storage_receive_request();
+    auto request = pb_storage_receive_request();
     const ProtobufCMessage *output = NULL;
     request.storage = op->target.storage;
     request.vmid = op->target.vmid;

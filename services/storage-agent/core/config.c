@@ -367,8 +367,8 @@ enum atl_code storage_check_usable(const struct storage_definition *storage, con
 Atoll__Storage__V1__Entry *storage_api_entry(const struct storage_definition *storage, const char *digest,
                                              struct atl_arena *arena)
 {
-    Atoll__Storage__V1__Entry *entry = pb_storage_entry_new(arena);
-    Atoll__Storage__V1__Config *config = pb_storage_config_new(arena);
+    auto entry = pb_storage_entry_new(arena);
+    auto config = pb_storage_config_new(arena);
     *entry = *storage->entry;
     if (entry->config != NULL)
         *config = *entry->config;

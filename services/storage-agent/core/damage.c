@@ -125,7 +125,7 @@ static bool is_queried(const struct storage_damage *damage, const struct storage
 Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct storage_damage *damage,
                                                                enum storage_round round, const char *node)
 {
-    Atoll__Cluster__V1__InspectRequest *request = pb_cluster_inspect_request_new(damage->arena);
+    auto request = pb_cluster_inspect_request_new(damage->arena);
     size_t capacity = 0;
     pb_cluster_inspect_request_set_lists_disks(request, round == STORAGE_ROUND_OWN);
     for (size_t i = 0; i < damage->uses->count; i++) {
@@ -147,7 +147,7 @@ void storage_damage_unchecked(struct storage_damage *damage, const char *node, c
     }
     if (reply->n_unchecked == UNCHECKED_MAX)
         return;
-    Atoll__Cluster__V1__UncheckedPart *part = pb_cluster_unchecked_part_new(damage->arena);
+    auto part = pb_cluster_unchecked_part_new(damage->arena);
     part->node = atl_arena_strdup(damage->arena, node);
     part->reason = atl_arena_strdup(damage->arena, reason);
     reply->unchecked[reply->n_unchecked++] = part;
@@ -283,7 +283,7 @@ static Atoll__Cluster__V1__GuestFinding *add_finding(struct storage_damage *dama
                                                      const struct storage_use *use, const char *problem)
 {
     struct atl_arena *arena = damage->arena;
-    Atoll__Cluster__V1__GuestFinding *finding = pb_cluster_guest_finding_new(arena);
+    auto finding = pb_cluster_guest_finding_new(arena);
     pb_cluster_guest_finding_set_vmid(finding, guest->vmid);
     finding->type = atl_arena_strdup(arena, guest->container ? "lxc" : "qemu");
     finding->node = atl_arena_strdup(arena, guest->node);

@@ -70,7 +70,7 @@ void storage_disks_protect(const struct storage_uses *uses, const char *node,
         const char *path = path_to_protect(use, node, removed);
         if (path == NULL)
             continue;
-        Atoll__Disk__V1__Label *label = pb_disk_label_new(uses->arena);
+        auto label = pb_disk_label_new(uses->arena);
         pb_disk_label_set_device(label, path);
         label->text =
             atl_arena_format(uses->arena, "guest %" PRIu32 " uses it as %s", use->guest->vmid, use->key);
@@ -136,7 +136,7 @@ static void plan_nodes(const struct storage_place *place, const struct atl_list 
 
 static Atoll__Storage__V1__Config *settings_of(const struct storage_place *place, struct atl_arena *arena)
 {
-    Atoll__Storage__V1__Config *settings = pb_storage_config_new(arena);
+    auto settings = pb_storage_config_new(arena);
     pb_storage_config_set_nodes(settings, place->node);
     pb_storage_config_set_content(settings, "images,rootdir");
     if (is_folder(place)) {

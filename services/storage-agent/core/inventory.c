@@ -256,7 +256,7 @@ void storage_inventory_add_source(struct storage_inventory *inventory,
                                   const struct storage_inventory_source *source)
 {
     if (source->content == NULL) {
-        Atoll__Backup__V1__InventoryRow *row = pb_backup_inventory_row_new(inventory->arena);
+        auto row = pb_backup_inventory_row_new(inventory->arena);
         pb_backup_inventory_row_set_state(row, "unknown");
         row->storage = source->storage;
         row->node = source->node;
@@ -327,7 +327,7 @@ static int order_by_name(const void *a, const void *b)
 
 Atoll__Backup__V1__InventoryList storage_inventory_backups(struct storage_inventory *inventory)
 {
-    Atoll__Backup__V1__InventoryList list = pb_backup_inventory_list();
+    auto list = pb_backup_inventory_list();
     list.entry = inventory->items;
     list.n_entry = inventory->count;
     if (list.n_entry > 1)
@@ -351,7 +351,7 @@ static Atoll__Backup__V1__InventoryRow *sum_up_guest(const struct inventory_gues
 
 Atoll__Backup__V1__InventoryList storage_inventory_guests(struct storage_inventory *inventory)
 {
-    Atoll__Backup__V1__InventoryList list = pb_backup_inventory_list();
+    auto list = pb_backup_inventory_list();
     size_t capacity = 0;
     for (size_t i = 0; i < inventory->count; i++)
         if (inventory->items[i]->guest == NULL)

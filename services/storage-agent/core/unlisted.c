@@ -68,7 +68,7 @@ void storage_unlisted_add(struct storage_unlisted *unlisted, const char *node,
         if (key == NULL ||
             bsearch(&key, unlisted->keys, unlisted->key_count, sizeof key, atl_compare_texts) != NULL)
             continue;
-        Atoll__Cluster__V1__UnlistedVolume *volume = pb_cluster_unlisted_volume_new(arena);
+        auto volume = pb_cluster_unlisted_volume_new(arena);
         pb_cluster_unlisted_volume_copy_node(volume, arena, node);
         pb_cluster_unlisted_volume_copy_volid(volume, arena, reply->disk[i]);
         ATL_APPEND(arena, unlisted->found, unlisted->count, &unlisted->capacity, volume);

@@ -43,7 +43,7 @@ static bool is_wanted(const Atoll__Disk__V1__ListRequest *in, const Atoll__Disk_
 
 static ProtobufCMessage *list_disks(struct storage_job *job, const Atoll__Disk__V1__Report *report)
 {
-    Atoll__Disk__V1__DiskList *list = pb_disk_disk_list_new(&job->arena);
+    auto list = pb_disk_disk_list_new(&job->arena);
     list->entry = report->disks;
     for (size_t i = 0; i < report->n_disks; i++) {
         if (!report->disks[i]->has_wearout)
@@ -61,19 +61,19 @@ static ProtobufCMessage *answer_of(struct storage_job *job, const struct atl_rpc
     if (rpc == &atl_rpc_disk_v1_Disks_List)
         return list_disks(job, report);
     if (rpc == &atl_rpc_disk_v1_Disks_ListFolders) {
-        Atoll__Disk__V1__Folders *list = pb_disk_folders_new(arena);
+        auto list = pb_disk_folders_new(arena);
         list->entry = report->folders;
         list->n_entry = report->n_folders;
         return &list->base;
     }
     if (rpc == &atl_rpc_disk_v1_Disks_ListThinPools) {
-        Atoll__Disk__V1__ThinPools *list = pb_disk_thin_pools_new(arena);
+        auto list = pb_disk_thin_pools_new(arena);
         list->entry = report->thin_pools;
         list->n_entry = report->n_thin_pools;
         return &list->base;
     }
     if (rpc == &atl_rpc_disk_v1_Disks_ListPools) {
-        Atoll__Disk__V1__Pools *list = pb_disk_pools_new(arena);
+        auto list = pb_disk_pools_new(arena);
         list->entry = report->pools;
         list->n_entry = report->n_pools;
         return &list->base;

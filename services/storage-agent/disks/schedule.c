@@ -7,7 +7,7 @@
 
 static void find_due_pools(struct storage_job *job)
 {
-    Atoll__Disk__V1__Job request = pb_disk_job();
+    auto request = pb_disk_job();
     Atoll__Disk__V1__Report *report = NULL;
     pb_disk_job_set_action(&request, "scrub-due");
     job->code = atl_worker_send_disks(storage_process_run_dir(), &request, &job->arena, &report, &job->err);
@@ -18,7 +18,7 @@ static void start_tasks(struct storage_job *job)
 {
     const Atoll__Disk__V1__Report *report = job->extra;
     for (size_t i = 0; job->code == ATL_OK && i < report->n_pools; i++) {
-        Atoll__Disk__V1__Work work = pb_disk_work();
+        auto work = pb_disk_work();
         uint8_t id[ATL_REQUEST_ID_SIZE];
         char upid[ATL_UPID_MAX];
         atl_random_bytes_or_abort(id, sizeof id);

@@ -52,7 +52,7 @@ static enum atl_code follow_pool(struct atl_task *task, const char *name, struct
 {
     for (unsigned int idle = 0;;) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-        Atoll__Disk__V1__Job job = pb_disk_job();
+        auto job = pb_disk_job();
         Atoll__Disk__V1__Report *report = NULL;
         pb_disk_job_set_action(&job, "pool");
         pb_disk_job_set_name(&job, name);

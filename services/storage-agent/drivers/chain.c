@@ -217,7 +217,7 @@ enum atl_code chain_prepare_layers(struct chain *chain, struct storage_preparati
         const struct chain_link *link = &chain->links[i];
         if (!link->is_used)
             continue;
-        Atoll__Storage__V1__VolumeLayer *layer = pb_storage_volume_layer_new(arena);
+        auto layer = pb_storage_volume_layer_new(arena);
         pb_storage_volume_layer_copy_path(layer, arena, link->path);
         pb_storage_volume_layer_copy_snapshot(layer, arena, i > 0 ? link->layer.snapshot : NULL);
         preparation->layers[preparation->layer_count++] = layer;

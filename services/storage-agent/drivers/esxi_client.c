@@ -39,7 +39,7 @@ Atoll__Storage__V1__ReaderJob *storage_esxi_job(const struct storage_definition 
 {
     const Atoll__Storage__V1__Config *settings = storage_settings(storage);
     const char *password = storage->secrets.credential;
-    Atoll__Storage__V1__ReaderJob *job = pb_storage_reader_job_new(arena);
+    auto job = pb_storage_reader_job_new(arena);
     pb_storage_reader_job_set_verb(job, verb);
     job->server = pb_storage_esxi_server_new(arena);
     pb_storage_esxi_server_set_host(job->server, settings->server ?: "");

@@ -402,7 +402,7 @@ static enum atl_code pbs_place_backup(const struct storage_definition *storage, 
                                       Atoll__Backup__V1__BackupPlace *place, struct atl_error *err)
 {
     struct atl_pbs_repository own = repository_of(storage);
-    Atoll__Backup__V1__Repository *repository = pb_backup_repository_new(arena);
+    auto repository = pb_backup_repository_new(arena);
     const char *key = NULL;
     enum atl_code code = choose_key(storage, info, &key, err);
     repository->server = atl_arena_copy_text(arena, own.server);

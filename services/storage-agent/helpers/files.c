@@ -182,7 +182,7 @@ static void *watch_agent(void *user)
     struct pollfd watched[] = {{.fd = operation->end, .events = POLLIN},
                                {.fd = STDIN_FILENO, .events = POLLIN}};
     for (unsigned int reported = 0; watched[0].revents == 0 && watched[1].revents == 0;) {
-        Atoll__Storage__V1__FilesReply reply = pb_storage_files_reply();
+        auto reply = pb_storage_files_reply();
         pb_storage_files_reply_set_progress(&reply, atomic_load(&operation->progress));
         if (reply.progress != reported)
             (void)send_reply(&reply, -1); /* poll() reports a lost agent */

@@ -11,7 +11,7 @@
 Atoll__Image__V1__Policy *storage_download_policy(const struct storage_agent *agent, struct atl_arena *arena)
 {
     const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, "datacenter.cfg");
-    Atoll__Image__V1__Policy *policy = pb_image_policy_new(arena);
+    auto policy = pb_image_policy_new(arena);
     struct atl_section *sections = NULL;
     size_t count = 0;
     if (file == NULL || atl_guest_decode(&atl_msg_cluster_v1_Datacenter, (const char *)file->bytes,
@@ -49,7 +49,7 @@ enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
     if (ending == NULL || strcmp(ending, ".tar") != 0)
         file = atl_arena_format(arena, "%s.tar", file);
     ATL_TRY(storage_upload_name(STORAGE_VZTMPL, file, &volume, err));
-    Atoll__Image__V1__DownloadJob *job = pb_image_download_job_new(arena);
+    auto job = pb_image_download_job_new(arena);
     job->volid = atl_arena_format(arena, "%s:%s", request->storage, volume.name);
     job->fetch = pb_image_fetch_new(arena);
     job->fetch->reference = request->reference;

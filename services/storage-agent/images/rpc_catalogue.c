@@ -67,12 +67,12 @@ static void handle_update(struct storage_agent *agent, struct atl_request *reque
     if (job == NULL)
         return;
     const struct storage_view *view = job->extra;
-    Atoll__Image__V1__UpdateJob spec = pb_image_update_job();
+    auto spec = pb_image_update_job();
     size_t capacity = 0;
     spec.policy = view->policy;
     for (size_t i = 0; i < view->catalogue.sources.count; i++) {
         const Atoll__Image__V1__SourceRow *row = view->catalogue.sources.rows[i];
-        Atoll__Image__V1__IndexSource *source = pb_image_index_source_new(&job->arena);
+        auto source = pb_image_index_source_new(&job->arena);
         source->id = row->id;
         source->url = row->settings->url;
         if (storage_source_offers(row, "templates"))
@@ -88,7 +88,7 @@ static void check_server(struct storage_job *job)
 {
     const Atoll__Image__V1__CheckRequest *in = (const void *)job->input;
     struct storage_view *view = job->extra;
-    Atoll__Image__V1__Fetch fetch = pb_image_fetch();
+    auto fetch = pb_image_fetch();
     storage_view_read_indexes(view);
     const struct storage_offer offer = storage_catalogue_find(&view->catalogue, in->kind ?: "vm", in->image);
     if (offer.source == NULL) {

@@ -119,7 +119,7 @@ static void resolve_reference(struct storage_job *job)
 {
     const struct resolve_op *op = job->extra;
     const struct storage_catalogue *catalogue = &op->view->catalogue;
-    Atoll__Image__V1__OciPullRequest pull = pb_image_oci_pull_request();
+    auto pull = pb_image_oci_pull_request();
     Atoll__Image__V1__DownloadJob *download = NULL;
     pull.reference = op->in->image;
     pb_image_oci_pull_request_set_storage(&pull, "");

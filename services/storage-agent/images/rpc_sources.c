@@ -32,7 +32,7 @@ static enum atl_code read_for_caller(struct storage_agent *agent, struct atl_req
 static enum atl_code handle_list(struct storage_agent *agent, struct atl_request *request,
                                  const Atoll__Image__V1__ListSourcesRequest *, struct atl_error *err)
 {
-    Atoll__Image__V1__ListSourcesReply reply = pb_image_list_sources_reply();
+    auto reply = pb_image_list_sources_reply();
     struct storage_sources sources = {0};
     ATL_TRY(read_for_caller(agent, request, &sources, err));
     reply.entry = sources.rows;

@@ -29,8 +29,8 @@ static void handle_download(struct storage_agent *agent, struct atl_request *req
                             const Atoll__Image__V1__DownloadUrlRequest *in)
 {
     struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
-    Atoll__Image__V1__DownloadJob download = pb_image_download_job();
-    Atoll__Image__V1__Fetch fetch = pb_image_fetch();
+    auto download = pb_image_download_job();
+    auto fetch = pb_image_fetch();
     enum storage_content content = STORAGE_ISO;
     if (job == NULL)
         return;
@@ -80,7 +80,7 @@ static void ask_server(struct storage_job *job)
 
 static Atoll__Image__V1__Fetch *new_query(struct storage_job *job, const char *verb, bool skips_certificates)
 {
-    Atoll__Image__V1__Fetch *fetch = pb_image_fetch_new(&job->arena);
+    auto fetch = pb_image_fetch_new(&job->arena);
     pb_image_fetch_set_verb(fetch, verb);
     pb_image_fetch_set_skips_certificates(fetch, skips_certificates);
     fetch->policy = storage_download_policy(job->agent, &job->arena);
@@ -101,7 +101,7 @@ static void handle_query(struct storage_agent *agent, struct atl_request *reques
 /* Any other failure is for the download to report. */
 static void find_refused_address(struct storage_job *job)
 {
-    Atoll__Image__V1__UrlCheck *check = pb_image_url_check_new(&job->arena);
+    auto check = pb_image_url_check_new(&job->arena);
     const struct storage_fetcher fetcher = {
         .job = job->extra, .timeout = QUERY_TIMEOUT, .refused_address = &check->refused_address};
     (void)!storage_fetcher_run(&fetcher, &job->arena, NULL, NULL);

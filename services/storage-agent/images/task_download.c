@@ -201,7 +201,7 @@ enum atl_code storage_update_task(struct atl_task *task, struct atl_error *err)
     struct atl_error cause = {0};
     size_t failed = 0;
     for (size_t i = 0; i < job->n_source; i++) {
-        Atoll__Image__V1__Fetch fetch = pb_image_fetch();
+        auto fetch = pb_image_fetch();
         Atoll__Image__V1__Index *index = NULL;
         fetch.url = job->source[i]->url;
         fetch.policy = job->policy;

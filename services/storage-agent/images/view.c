@@ -127,7 +127,7 @@ static void refresh_indexes(struct storage_view *view, struct atl_error *first_e
     for (size_t i = 0; i < catalogue->sources.count && atl_clock_monotonic() < end - ATL_SECOND; i++) {
         const Atoll__Image__V1__SourceRow *source = catalogue->sources.rows[i];
         const Atoll__Image__V1__Index *index = catalogue->indexes[i];
-        Atoll__Image__V1__Fetch job = pb_image_fetch();
+        auto job = pb_image_fetch();
         if (!storage_source_offers(source, "templates") ||
             (index != NULL && index->time <= now && now - index->time < INDEX_LIFE_S))
             continue;

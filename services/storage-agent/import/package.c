@@ -182,7 +182,7 @@ static enum atl_code verify_ovf(const struct package *package, struct atl_error 
 static enum atl_code open_package(struct package *package, struct atl_error *err)
 {
     const struct storage_foreign *origin = package->origin;
-    Atoll__Storage__V1__ReaderJob job = pb_storage_reader_job();
+    auto job = pb_storage_reader_job();
     pb_storage_reader_job_set_verb(&job, storage_format_to_text(origin->package.format));
     pb_storage_reader_job_set_configuration(&job, origin->configuration);
     ATL_TRY(storage_driver_require(origin->storage, &package->driver, err));

@@ -63,8 +63,8 @@ static void check_start(struct storage_job *job)
         storage_job_end(job);
         return;
     }
-    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
-    Atoll__Start__V1__GuestFile *file = pb_start_guest_file_new(&job->arena);
+    auto request = pb_start_check_request();
+    auto file = pb_start_guest_file_new(&job->arena);
     file->vmid = 100;
     file->is_vm = true;
     pb_start_guest_file_set_text(file, atl_machine_guest_file(metadata, &job->arena));
@@ -111,7 +111,7 @@ static void inspect_disk(struct storage_job *job)
         job->code = storage_package_verify_early(disk, fd, &job->err);
     if (job->code != ATL_OK)
         return;
-    Atoll__Storage__V1__VolumeInfo *info = pb_storage_volume_info_new(&job->arena);
+    auto info = pb_storage_volume_info_new(&job->arena);
     pb_storage_volume_info_set_volid(info, disk->volid);
     pb_storage_volume_info_set_path(info, "");
     pb_storage_volume_info_set_content(info, "import");

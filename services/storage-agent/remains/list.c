@@ -67,7 +67,7 @@ static bool add_volume(const struct storage_volume *volume, const struct storage
     struct part *part = user;
     if (volume->vmid == 0 || (part->listing->vmid != 0 && volume->vmid != part->listing->vmid))
         return true;
-    Atoll__Storage__V1__Remnant remnant = pb_storage_remnant();
+    auto remnant = pb_storage_remnant();
     remnant.vmid = volume->vmid;
     remnant.is_backup = volume->content == STORAGE_BACKUP;
     remnant.oldest = remnant.newest = info->ctime;

@@ -34,7 +34,7 @@ static struct atl_list list_former_guests(const struct search_op *op, const stru
 static void on_searched(struct storage_search *search)
 {
     const struct search_op *op = (const void *)search;
-    Atoll__Storage__V1__DescribeIdReply reply = pb_storage_describe_id_reply();
+    auto reply = pb_storage_describe_id_reply();
     if (op->ignores_jobs)
         search->backup_jobs.count = 0;
     const struct storage_remains remains = storage_search_result(search, search->vmid);
@@ -72,7 +72,7 @@ static void handle_describe(struct storage_agent *agent, struct atl_request *req
 static void on_ids_found(struct storage_search *search)
 {
     const struct search_op *op = (const void *)search;
-    Atoll__Storage__V1__ListIdsReply reply = pb_storage_list_ids_reply();
+    auto reply = pb_storage_list_ids_reply();
     size_t capacity = 0;
     if (search->own_error.code != ATL_OK) {
         struct atl_error error = {0};

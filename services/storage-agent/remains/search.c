@@ -66,7 +66,7 @@ static void on_own_reply(const struct atl_reply *reply, void *user)
 /* node NULL is this node. */
 static void ask_node(struct storage_search *search, const char *node)
 {
-    Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();
+    auto request = pb_storage_find_remains_request();
     if (search->vmid != 0)
         pb_storage_find_remains_request_set_vmid(&request, search->vmid);
     if (node != NULL)

@@ -83,13 +83,13 @@ static void only_a_guest_that_is_gone_everywhere_loses_its_backups(void **)
     struct storage_present_guests guests = {0};
     static const char *const deleted[] = {"gone", "binned", "moved", "back"};
     for (size_t i = 0; i < ATL_COUNT(deleted); i++) {
-        Atoll__Storage__V1__DeletedGuest *guest = pb_storage_deleted_guest_new(&arena);
+        auto guest = pb_storage_deleted_guest_new(&arena);
         guest->identity = atl_arena_strdup(&arena, deleted[i]);
         guest->time = 50;
         guest->is_in_bin = i == 1;
         storage_deleted_guests_add(&guests, guest, &arena);
     }
-    Atoll__Storage__V1__PresentGuest *back = pb_storage_present_guest_new(&arena);
+    auto back = pb_storage_present_guest_new(&arena);
     back->identity = atl_arena_strdup(&arena, "back");
     storage_present_guests_add(&guests, back, &arena);
     struct storage_backup backups[] = {{.identity = "gone", .time = 40},
@@ -109,7 +109,7 @@ static void a_backup_without_an_identity_belongs_to_the_guest_of_its_time(void *
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_present_guests guests = {0};
     for (int64_t i = 0; i < 2; i++) {
-        Atoll__Storage__V1__DeletedGuest *guest = pb_storage_deleted_guest_new(&arena);
+        auto guest = pb_storage_deleted_guest_new(&arena);
         guest->identity = atl_arena_strdup(&arena, i == 0 ? OF_ANN : OF_BEN);
         guest->vmid = 100;
         guest->since = 50 * i;
@@ -123,7 +123,7 @@ static void a_backup_without_an_identity_belongs_to_the_guest_of_its_time(void *
     assert_false(
         storage_backup_origin_of(&guests, &(struct storage_backup){.vmid = 100, .time = 101}).is_former);
 
-    Atoll__Storage__V1__PresentGuest *restored = pb_storage_present_guest_new(&arena);
+    auto restored = pb_storage_present_guest_new(&arena);
     restored->vmid = 100;
     restored->identity = atl_arena_strdup(&arena, OF_BEN);
     storage_present_guests_add(&guests, restored, &arena);

@@ -171,7 +171,7 @@ static void the_password_of_a_source_is_kept_apart_and_stays_with_its_address(vo
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_source_files files = {0};
     struct storage_sources sources;
-    Atoll__Image__V1__UpdateSourceRequest request = pb_image_update_source_request();
+    auto request = pb_image_update_source_request();
     pb_image_update_source_request_set_id(&request, "old");
     assert_int_equal(storage_sources_read("", old, strlen(old), &arena, &sources, NULL), ATL_OK);
     struct atl_change change = {

@@ -49,9 +49,9 @@ enum flaw {
 
 static bool is_watched_with(unsigned int flaws)
 {
-    Atoll__Ha__V1__NodeLock lock = pb_ha_node_lock();
-    Atoll__Ha__V1__Heartbeat heartbeat = pb_ha_heartbeat();
-    Atoll__Ha__V1__NodeRecord record = pb_ha_node_record();
+    auto lock = pb_ha_node_lock();
+    auto heartbeat = pb_ha_heartbeat();
+    auto record = pb_ha_node_record();
     lock.incarnation = 5;
     heartbeat.incarnation = (flaws & OLD_HEARTBEAT) != 0 ? 4 : 5;
     pb_ha_node_lock_set_boot(&lock, (flaws & NO_BOOT) != 0 ? NULL : "this");
@@ -72,9 +72,9 @@ static void a_node_is_watched_only_if_every_premise_holds(void **)
 
 static void only_the_lock_of_a_watched_and_fenced_node_is_taken_over(void **)
 {
-    Atoll__Storage__V1__StorageLock held = pb_storage_storage_lock();
-    Atoll__Ha__V1__NodeRecord alive = pb_ha_node_record();
-    Atoll__Ha__V1__NodeRecord fenced = pb_ha_node_record();
+    auto held = pb_storage_storage_lock();
+    auto alive = pb_ha_node_record();
+    auto fenced = pb_ha_node_record();
     pb_ha_node_record_set_fenced(&fenced, true);
     pb_storage_storage_lock_set_node(&held, "n1");
     assert_true(storage_lock_is_available(NULL, "n2", NULL));

@@ -11,7 +11,7 @@
 
 static const char *wait_for_job(struct bench *bench, const ProtobufCMessage *started)
 {
-    Atoll__Storage__V1__ImportWaitRequest request = pb_storage_import_wait_request();
+    auto request = pb_storage_import_wait_request();
     const ProtobufCMessage *output = NULL;
     request.job = ((const Atoll__Storage__V1__VolumeJob *)started)->job;
     pb_storage_import_wait_request_set_wait_ms(&request, 55000);
@@ -23,7 +23,7 @@ static const char *wait_for_job(struct bench *bench, const ProtobufCMessage *sta
 
 static const char *run_step(struct bench *bench, const struct atl_rpc *rpc, const char *volid, bool draft)
 {
-    Atoll__Storage__V1__SnapshotRequest request = pb_storage_snapshot_request();
+    auto request = pb_storage_snapshot_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_snapshot_request_copy_volid(&request, &bench->arena, volid);
     pb_storage_snapshot_request_copy_name(&request, &bench->arena, "one");
@@ -37,7 +37,7 @@ static const char *run_step(struct bench *bench, const struct atl_rpc *rpc, cons
 
 static const char *copy(struct bench *bench, const char *volid, const char *snapshot, const char *format)
 {
-    Atoll__Storage__V1__CopyVolumeRequest request = pb_storage_copy_volume_request();
+    auto request = pb_storage_copy_volume_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_copy_volume_request_copy_volid(&request, &bench->arena, volid);
     pb_storage_copy_volume_request_copy_snapshot(&request, &bench->arena, snapshot);
@@ -115,7 +115,7 @@ static void images_roll_back_and_take_their_snapshots_with_them(void **state)
                                       "%s 'read -P 2 0 1M' -c 'read -P 0 1M 7M' && "
                                       "qemu-img compare -q vz/images/%s vz/images/300/vm-300-disk-%zu.raw",
                                       io, volid + strlen("local:"), i));
-        Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
+        auto request = pb_storage_free_request();
         pb_storage_free_request_copy_volid(&request, &bench->arena, volid);
         assert_atl_ok(as_compute(bench, &atl_rpc_storage_v1_Volumes_Free, &request.base, NULL), &bench->err);
         shell(bench, "test ! -e vz/images/100");
@@ -128,8 +128,8 @@ static void a_linked_clone_reads_its_base_after_a_rename_and_a_copy(void **state
     const ProtobufCMessage *output = NULL;
     shell(bench,
           "mkdir -p vz/images/100 && head -c 2M /dev/urandom | tee data >vz/images/100/vm-100-disk-0.raw");
-    Atoll__Storage__V1__LinkRequest link = pb_storage_link_request();
-    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    auto link = pb_storage_link_request();
+    auto path = pb_storage_path_request();
     link.volid = path.volid = atl_arena_strdup(&bench->arena, "local:100/vm-100-disk-0.raw");
     link.vmid = 200;
     assert_int_equal(as_compute(bench, &atl_rpc_storage_v1_Volumes_Link, &link.base, NULL), ATL_E_INVALID);
@@ -138,7 +138,7 @@ static void a_linked_clone_reads_its_base_after_a_rename_and_a_copy(void **state
                       &bench->err);
     link.volid = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
     assert_atl_ok(as_compute(bench, &atl_rpc_storage_v1_Volumes_Link, &link.base, &output), &bench->err);
-    Atoll__Storage__V1__RenameRequest rename = pb_storage_rename_request();
+    auto rename = pb_storage_rename_request();
     rename.volid = ((const Atoll__Storage__V1__VolumeInfo *)output)->volid;
     rename.vmid = 201;
     assert_string_equal(rename.volid, "local:100/base-100-disk-0.raw/200/vm-200-disk-0.qcow2");

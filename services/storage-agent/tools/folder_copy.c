@@ -336,7 +336,7 @@ static enum atl_code copy_in_helper(struct storage_folder_copy *folder_copy, int
 {
     const int fds[] = {from, to};
     struct files_call call = files_call_of(FILES_COPY, fds, ATL_COUNT(fds));
-    Atoll__Storage__V1__FilesCopy copy = pb_storage_files_copy();
+    auto copy = pb_storage_files_copy();
     if (folder_copy->started_at == 0)
         folder_copy->started_at = atl_clock_monotonic();
     pb_storage_files_copy_set_total_bytes(&copy, folder_copy->total_bytes);

@@ -136,7 +136,7 @@ int storage_run_input(const ProtobufCMessage *message)
 
 static Atoll__Storage__V1__FilesTool *describe_tool(const struct storage_run *run, struct atl_arena *arena)
 {
-    Atoll__Storage__V1__FilesTool *tool = pb_storage_files_tool_new(arena);
+    auto tool = pb_storage_files_tool_new(arena);
     size_t capacity = 0;
     for (const char *const *word = run->argv; *word != NULL; word++)
         pb_storage_files_tool_add_argv(tool, arena, &capacity, atl_pb_borrow(*word));

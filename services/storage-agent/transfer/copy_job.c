@@ -112,7 +112,7 @@ static void answer_wait(struct storage_copy *copy, struct atl_request *request)
 {
     static const char *const states[] = {"running", "done", "failed"};
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Storage__V1__ImportWaitReply reply = pb_storage_import_wait_reply();
+    auto reply = pb_storage_import_wait_reply();
     reply.state = atl_arena_strdup(arena, states[copy->state]);
     pb_storage_import_wait_reply_set_done_percent(
         &reply, copy->state == STORAGE_COPY_DONE ? 100 : atomic_load(&copy->progress) / 100.0);
@@ -166,7 +166,7 @@ void storage_rpc_import_cancel(struct storage_agent *agent, struct atl_request *
     struct storage_copy *copy = find_copy(agent->copies, cancel->job);
     if (copy != NULL)
         cancel_copy(copy);
-    Atoll__Storage__V1__ImportCancelReply reply = pb_storage_import_cancel_reply();
+    auto reply = pb_storage_import_cancel_reply();
     atl_request_reply(request, &reply.base);
 }
 
@@ -174,7 +174,7 @@ void storage_rpc_import_cancel(struct storage_agent *agent, struct atl_request *
 void storage_rpc_stop_imports(struct storage_agent *agent, struct atl_request *request,
                               const Atoll__Storage__V1__StopImportsRequest *stop)
 {
-    Atoll__Storage__V1__StopImportsReply reply = pb_storage_stop_imports_reply();
+    auto reply = pb_storage_stop_imports_reply();
     for (struct storage_copy *copy = agent->copies->first; copy != NULL; copy = copy->next) {
         if (copy->import_vmid != stop->vmid || copy->state != STORAGE_COPY_RUNNING)
             continue;

@@ -21,7 +21,7 @@ static void rpc_list_receivable(struct storage_agent *agent, struct atl_request 
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__ReceivableFormats *reply = pb_storage_receivable_formats_new(&job->arena);
+    auto reply = pb_storage_receivable_formats_new(&job->arena);
     for (size_t i = 0; i < ATL_COUNT(formats); i++)
         if (is_receivable(job->storage, formats[i]))
             pb_storage_receivable_formats_add_format(
@@ -39,7 +39,7 @@ static void measure_folder(struct storage_job *job)
                     : atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' is not a folder", job->volume.name);
     if (job->code != ATL_OK)
         return;
-    Atoll__Storage__V1__FolderMeasure *reply = pb_storage_folder_measure_new(&job->arena);
+    auto reply = pb_storage_folder_measure_new(&job->arena);
     pb_storage_folder_measure_set_used_bytes(reply, storage_folder_measure_for_image(folder));
     job->output = &reply->base;
 }

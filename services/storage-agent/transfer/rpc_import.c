@@ -261,7 +261,7 @@ static void prepare_import(struct storage_job *job)
 
 static void answer_start(struct storage_job *job, struct storage_copy *copy)
 {
-    Atoll__Storage__V1__ImportReply *reply = pb_storage_import_reply_new(&job->arena);
+    auto reply = pb_storage_import_reply_new(&job->arena);
     reply->job = copy->id;
     reply->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&copy->slot.volume, &job->arena));
     reply->path =

@@ -27,7 +27,7 @@ static enum storage_purpose purpose_of(const char *text)
 static Atoll__Storage__V1__AllocatedVolume *describe(struct storage_job *job,
                                                      const struct storage_volume *volume, uint64_t size_bytes)
 {
-    Atoll__Storage__V1__AllocatedVolume *reply = pb_storage_allocated_volume_new(&job->arena);
+    auto reply = pb_storage_allocated_volume_new(&job->arena);
     reply->volid = atl_arena_strdup(&job->arena, storage_volume_to_text(volume, &job->arena));
     reply->path = atl_arena_strdup(&job->arena, storage_volume_path(job->storage, volume, &job->arena));
     reply->format = atl_arena_strdup(&job->arena, storage_format_to_text(volume->format));

@@ -96,10 +96,10 @@ static void list_links(struct atl_arena *arena, Atoll__Cluster__V1__InspectReply
 static void inspect_volumes(struct storage_job *job)
 {
     const Atoll__Cluster__V1__InspectRequest *params = (const void *)job->input;
-    Atoll__Cluster__V1__InspectReply *reply = pb_cluster_inspect_reply_new(&job->arena);
+    auto reply = pb_cluster_inspect_reply_new(&job->arena);
     reply->volume = atl_arena_array(&job->arena, Atoll__Cluster__V1__InspectedVolume *, params->n_volid + 1);
     for (size_t i = 0; i < params->n_volid; i++) {
-        Atoll__Cluster__V1__InspectedVolume *seen = pb_cluster_inspected_volume_new(&job->arena);
+        auto seen = pb_cluster_inspected_volume_new(&job->arena);
         const char *holds = NULL;
         enum atl_code code = inspect_volume(job, params->volid[i], &holds);
         if (code == ATL_E_ABSENT)

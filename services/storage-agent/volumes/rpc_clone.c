@@ -282,7 +282,7 @@ static void prepare_clone(struct storage_job *job)
 static void on_clone_prepared(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
-    Atoll__Storage__V1__VolumeJob *reply = pb_storage_volume_job_new(&job->arena);
+    auto reply = pb_storage_volume_job_new(&job->arena);
     pb_storage_volume_job_copy_job(reply, &job->arena, copy->id);
     pb_storage_volume_job_copy_volid(reply, &job->arena,
                                      storage_volume_to_text(&copy->slot.volume, &job->arena));
@@ -423,7 +423,7 @@ static void rename_volume(struct storage_job *job)
         job->code = job->driver->rename(job->storage, &job->volume, &to, &job->err);
     if (job->code != ATL_OK)
         return;
-    Atoll__Storage__V1__RenameReply *reply = pb_storage_rename_reply_new(&job->arena);
+    auto reply = pb_storage_rename_reply_new(&job->arena);
     pb_storage_rename_reply_copy_volid(reply, &job->arena, storage_volume_to_text(&to, &job->arena));
     job->output = &reply->base;
 }

@@ -291,7 +291,7 @@ static void on_receive_prepared(struct storage_job *job)
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__ReceiveReply *reply = pb_storage_receive_reply_new(&job->arena);
+    auto reply = pb_storage_receive_reply_new(&job->arena);
     reply->job = copy->id;
     const struct snapshot_op *op = copy->op;
     reply->volid = atl_arena_strdup(
@@ -443,7 +443,7 @@ static void on_send_prepared(struct storage_job *job)
         storage_job_fail(job);
         return;
     }
-    Atoll__Storage__V1__SendReply *reply = pb_storage_send_reply_new(&job->arena);
+    auto reply = pb_storage_send_reply_new(&job->arena);
     reply->job = copy->id;
     reply->size_bytes = copy->size_bytes;
     job->output = &reply->base;

@@ -7,7 +7,7 @@
 static void find_path(struct storage_job *job)
 {
     struct storage_info info = {0};
-    Atoll__Local__V1__PathReply *reply = pb_local_path_reply_new(&job->arena);
+    auto reply = pb_local_path_reply_new(&job->arena);
     if (storage_manages(job->storage, &job->volume))
         (void)!job->driver->inspect(job->storage, &job->volume, &info, NULL);
     pb_local_path_reply_copy_path(

@@ -117,7 +117,7 @@ static void stage_replica(struct storage_job *job)
 {
     const Atoll__Storage__V1__ReplicaRequest *params = (const void *)job->input;
     const struct storage_replica replica = replica_of(job, params);
-    Atoll__Storage__V1__StagedReplica *reply = pb_storage_staged_replica_new(&job->arena);
+    auto reply = pb_storage_staged_replica_new(&job->arena);
     job->code = replicas_of(job->storage, &job->volume)
                     ->stage(&replica, params->needed_bytes, &job->arena, reply, &job->err);
     job->output = &reply->base;
@@ -171,7 +171,7 @@ static void read_digests(struct storage_job *job)
     const Atoll__Storage__V1__ReadDigestsRequest *params = (const void *)job->input;
     const struct storage_replica replica = {job->storage, &job->volume, params->generation, NULL, 0};
     struct atl_block_digest *digests = atl_arena_array(&job->arena, struct atl_block_digest, params->count);
-    Atoll__Storage__V1__ReadDigestsReply *reply = pb_storage_read_digests_reply_new(&job->arena);
+    auto reply = pb_storage_read_digests_reply_new(&job->arena);
     ATL_CLOSE_AT_EXIT int fd = -1;
     ATL_BLOCK_READER_AT_EXIT struct atl_block_reader reader;
     job->code = replicas_of(job->storage, &job->volume)->open_settled(&replica, &fd, &job->err);
@@ -259,7 +259,7 @@ void storage_rpc_settle_replica(struct storage_agent *agent, struct atl_request 
                            .bitmap = copy_text(copy, params->bitmap)};
     copy->op = op;
     copy->runs_unpolled = true;
-    Atoll__Storage__V1__VolumeJob *reply = pb_storage_volume_job_new(&job->arena);
+    auto reply = pb_storage_volume_job_new(&job->arena);
     pb_storage_volume_job_copy_job(reply, &job->arena, copy->id);
     job->output = &reply->base;
     job->code = storage_copy_start(copy, agent->clone_pool, settle_replica, &job->err);

@@ -64,7 +64,7 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     copy->title = titles[action];
     copy->import_vmid = job->volume.vmid;
     copy->slot.volume = job->volume; /* for the log */
-    Atoll__Storage__V1__VolumeJob *reply = pb_storage_volume_job_new(&job->arena);
+    auto reply = pb_storage_volume_job_new(&job->arena);
     pb_storage_volume_job_copy_job(reply, &job->arena, copy->id);
     job->output = &reply->base;
     /* A guest stands still during TAKE, so that step must not queue behind long copies. */

@@ -26,7 +26,7 @@ Atoll__Storage__V1__VolumeInfo *storage_volume_info_new(struct atl_arena *arena,
                                                         const struct storage_volume *volume,
                                                         const struct storage_info *info, bool container)
 {
-    Atoll__Storage__V1__VolumeInfo *out = pb_storage_volume_info_new(arena);
+    auto out = pb_storage_volume_info_new(arena);
     out->volid = atl_arena_strdup(arena, storage_volume_to_text(volume, arena));
     const struct storage_location location =
         storage_driver_find(storage->type_name)->locate(storage, volume, arena);
@@ -176,7 +176,7 @@ static void rpc_release(struct storage_agent *agent, struct atl_request *request
 
 static void set_kept(struct storage_job *job, uint32_t guest, const char *reason)
 {
-    Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
+    auto reply = pb_storage_free_reply_new(&job->arena);
     reply->kept = atl_arena_format(&job->arena, "volume '%s' is kept: guest %u %s",
                                    storage_volume_to_text(&job->volume, &job->arena), guest, reason);
     job->output = &reply->base;
@@ -203,7 +203,7 @@ static void free_volume(struct storage_job *job)
     if (alias != NULL || job->code != ATL_OK)
         return;
     job->code = job->driver->remove(job->storage, &job->volume, &was_there, &job->err);
-    Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
+    auto reply = pb_storage_free_reply_new(&job->arena);
     pb_storage_free_reply_set_was_there(reply, was_there);
     job->output = &reply->base;
 }
@@ -237,7 +237,7 @@ static void rpc_free(struct storage_agent *agent, struct atl_request *request,
     bool owns =
         job->volume.vmid == params->guest && job->volume.vmid != 0 && job->volume.content != STORAGE_BACKUP;
     if (params->dry_run) {
-        Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
+        auto reply = pb_storage_free_reply_new(&job->arena);
         pb_storage_free_reply_set_used_by(reply, use != NULL ? use->guest->vmid : 0);
         job->output = &reply->base;
         storage_job_end(job);
@@ -246,7 +246,7 @@ static void rpc_free(struct storage_agent *agent, struct atl_request *request,
     } else if (params->has_guest && job->storage->entry->imported) {
         answer_kept(job, params->guest, "has it on a storage that waits for the confirmation of an import");
     } else if (use == NULL && enters_bin(job)) {
-        Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
+        auto reply = pb_storage_free_reply_new(&job->arena);
         pb_storage_free_reply_set_enters_bin(reply, true);
         job->output = &reply->base;
         storage_job_end(job);
@@ -274,7 +274,7 @@ static void fit_quota(struct storage_job *job)
         job->code = device_fit_quota(job->storage, job->volume.file, params->size_bytes, &job->err);
     if (job->code == ATL_OK)
         job->code = job->driver->inspect(job->storage, &job->volume, &info, &job->err);
-    Atoll__Storage__V1__ResizeReply *reply = pb_storage_resize_reply_new(&job->arena);
+    auto reply = pb_storage_resize_reply_new(&job->arena);
     reply->size_bytes = info.size_bytes;
     job->output = &reply->base;
 }
@@ -286,7 +286,7 @@ static void resize_volume(struct storage_job *job)
     const bool makes_room = params->is_open && job->driver->make_room != NULL;
     job->code = (makes_room ? job->driver->make_room : job->driver->grow)(
         job->storage, &job->volume, params->size_bytes, &size, &job->err);
-    Atoll__Storage__V1__ResizeReply *reply = pb_storage_resize_reply_new(&job->arena);
+    auto reply = pb_storage_resize_reply_new(&job->arena);
     reply->size_bytes = size;
     job->output = &reply->base;
 }
@@ -388,7 +388,7 @@ static void rpc_check(struct storage_agent *agent, struct atl_request *request,
     struct storage_job *job = storage_job_new(agent, request, &params->base, NULL);
     if (job == NULL)
         return;
-    Atoll__Storage__V1__CheckReply *reply = pb_storage_check_reply_new(&job->arena);
+    auto reply = pb_storage_check_reply_new(&job->arena);
     job->extra = reply;
     job->output = &reply->base;
     enum storage_content content = STORAGE_CONTENTS;

@@ -34,7 +34,7 @@ static void create_volume(struct storage_job *job, Atoll__Storage__V1__Allocated
 
 static void provide_space(struct storage_job *job)
 {
-    Atoll__Storage__V1__AllocatedVolume *reply = pb_storage_allocated_volume_new(&job->arena);
+    auto reply = pb_storage_allocated_volume_new(&job->arena);
     job->output = &reply->base;
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code != ATL_OK)

@@ -80,7 +80,7 @@ static void open_staged(struct storage_job *job)
 static void on_opened(struct storage_job *job)
 {
     struct storage_copy *copy = job->extra;
-    Atoll__Storage__V1__SendReply *reply = pb_storage_send_reply_new(&job->arena);
+    auto reply = pb_storage_send_reply_new(&job->arena);
     pb_storage_send_reply_copy_job(reply, &job->arena, copy->id);
     reply->size_bytes = copy->size_bytes;
     job->output = &reply->base;

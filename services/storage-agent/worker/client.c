@@ -10,7 +10,7 @@
 Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
                                                           enum atl_worker_verb verb, struct atl_arena *arena)
 {
-    Atoll__Storage__V1__WorkerRequest *request = pb_storage_worker_request_new(arena);
+    auto request = pb_storage_worker_request_new(arena);
     pb_storage_worker_request_set_version(request, ATL_WORKER_VERSION);
     pb_storage_worker_request_set_verb(request, atl_worker_verb_to_text(verb));
     pb_storage_worker_request_set_storage(request, storage->id);

@@ -162,7 +162,7 @@ static enum atl_code try_acquire(struct storage_lock *lock, struct atl_error *er
                         "node '%s' is changing it; if that node is switched off, run "
                         "'atoll storage unlock %s --holder %s'",
                         held->node, lock->storage->id, held->node);
-    Atoll__Storage__V1__StorageLock own = pb_storage_storage_lock();
+    auto own = pb_storage_storage_lock();
     pb_storage_storage_lock_set_node(&own, storage_process_node());
     pb_storage_storage_lock_set_is_watched(&own, is_watched(&attempt));
     const ProtobufCBinaryData bytes = atl_pack(&own.base, &attempt.txn.arena);

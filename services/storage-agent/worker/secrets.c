@@ -14,7 +14,7 @@ enum { ROUNDS = 2 };
 static enum atl_code call_worker(struct storage_job *job, enum atl_worker_verb verb, const char *storage,
                                  Atoll__Storage__V1__WorkerReply **ret_reply)
 {
-    Atoll__Storage__V1__Entry entry = pb_storage_entry();
+    auto entry = pb_storage_entry();
     entry.config = pb_storage_config_new(&job->arena);
     const struct storage_definition target = {.id = "_secrets", .type_name = "secrets", .entry = &entry};
     Atoll__Storage__V1__WorkerRequest *request = storage_worker_request(&target, verb, &job->arena);
@@ -28,7 +28,7 @@ static void list_copies(struct storage_job *job)
 {
     const char *folder =
         atl_arena_format(&job->arena, "%s/storage-worker/secrets", storage_process_run_dir());
-    Atoll__Storage__V1__WorkerReply *reply = pb_storage_worker_reply_new(&job->arena);
+    auto reply = pb_storage_worker_reply_new(&job->arena);
     if (access(folder, F_OK) == 0)
         job->code = call_worker(job, ATL_VERB_LIST, NULL, &reply);
     job->extra = reply;

@@ -87,7 +87,7 @@ enum atl_code worker_ceph_commands(struct worker_ceph_job *node, struct atl_erro
         if (reply.result == -ETIMEDOUT && !command->needs_manager)
             return worker_ceph_fail(&ceph, reply.result, err);
         manager = reply.result == -ETIMEDOUT ? MISSING : manager;
-        Atoll__Ceph__V1__Answer *answer = pb_ceph_answer_new(node->arena);
+        auto answer = pb_ceph_answer_new(node->arena);
         pb_ceph_answer_set_result(answer, reply.result);
         answer->output = reply.output;
         answer->message = reply.message;

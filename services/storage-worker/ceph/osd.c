@@ -29,7 +29,7 @@ static enum atl_code run_ceph_volume(struct worker_ceph_job *node, const char *c
 /* Lists the volumes of this cluster; with `id`, only those of that OSD. */
 static enum atl_code list_volumes(struct worker_ceph_job *node, const char *id, struct atl_error *err)
 {
-    Atoll__Ceph__V1__Report all = pb_ceph_report();
+    auto all = pb_ceph_report();
     const enum atl_code code = worker_disks_ceph_volumes(&node->disks, &all, err);
     node->report->volumes = all.volumes;
     node->report->n_volumes = 0;

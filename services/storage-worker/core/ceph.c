@@ -33,7 +33,7 @@ void worker_ceph_read_volumes(char *text, struct atl_arena *arena, Atoll__Ceph__
     enum { NAME, GROUP, PATH, SIZE, UUID, TIME, DEVICES, TAGS, CELLS };
     size_t capacity = 0;
     for (char *cells[CELLS]; worker_next_row(&text, cells, CELLS);) {
-        Atoll__Ceph__V1__Volume *volume = pb_ceph_volume_new(arena);
+        auto volume = pb_ceph_volume_new(arena);
         read_tags(cells[TAGS], volume);
         if (!volume->has_osdid || volume->type == NULL || volume->fsid == NULL || volume->osd_uuid == NULL)
             continue;

@@ -48,7 +48,7 @@ void worker_findings_read(enum worker_listing listing, char *text, struct atl_ar
         char *name = split_line(listing, atl_text_trim(strsep(&text, "\n")), &detail);
         if (name == NULL)
             continue;
-        Atoll__Storage__V1__WorkerFinding *finding = pb_storage_worker_finding_new(arena);
+        auto finding = pb_storage_worker_finding_new(arena);
         finding->name = name;
         finding->detail = detail;
         pb_storage_worker_reply_add_findings(reply, arena, &capacity, finding);

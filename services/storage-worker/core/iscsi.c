@@ -66,7 +66,7 @@ void worker_targets_add(Atoll__Storage__V1__WorkerReply *reply, size_t *capacity
     if (reply->n_findings >= TARGETS_MAX || !worker_iscsi_name_ok(target) ||
         !worker_portal_read(portal, arena, &address))
         return;
-    Atoll__Storage__V1__WorkerFinding *finding = pb_storage_worker_finding_new(arena);
+    auto finding = pb_storage_worker_finding_new(arena);
     pb_storage_worker_finding_copy_name(finding, arena, target);
     finding->detail = address.text;
     pb_storage_worker_reply_add_findings(reply, arena, capacity, finding);

@@ -108,7 +108,7 @@ enum atl_code worker_lvs_check_pool(const struct worker_lv *pool, struct atl_err
 Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs, const struct worker_lv *pool,
                                                    struct atl_arena *arena)
 {
-    Atoll__Storage__V1__WorkerStatus *status = pb_storage_worker_status_new(arena);
+    auto status = pb_storage_worker_status_new(arena);
     const double size = (double)pool->size_bytes;
     const double promised = promised_bytes(lvs, pool);
     const uint64_t used_bytes = pool->data_share < 1 ? (uint64_t)(size * pool->data_share) : pool->size_bytes;

@@ -146,7 +146,7 @@ bool worker_monitors_read(const char *json, struct atl_arena *arena, struct work
 Atoll__Storage__V1__WorkerStatus *worker_rbd_judge(const struct worker_rbd_usage *usage,
                                                    struct atl_arena *arena)
 {
-    Atoll__Storage__V1__WorkerStatus *status = pb_storage_worker_status_new(arena);
+    auto status = pb_storage_worker_status_new(arena);
     const uint64_t allowed =
         usage->quota_bytes > usage->stored_bytes ? usage->quota_bytes - usage->stored_bytes : 0;
     const bool is_limited = usage->quota_bytes != 0 && allowed < usage->avail_bytes;

@@ -91,7 +91,7 @@ static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *reques
 static Atoll__Storage__V1__WorkerRequest *keep_only_job(const Atoll__Storage__V1__WorkerRequest *request,
                                                         struct atl_arena *arena)
 {
-    Atoll__Storage__V1__WorkerRequest *job = pb_storage_worker_request_new(arena);
+    auto job = pb_storage_worker_request_new(arena);
     job->ceph = request->ceph;
     job->disks = request->disks;
     job->settings = pb_storage_config_new(arena);

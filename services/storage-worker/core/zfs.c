@@ -116,7 +116,7 @@ Atoll__Storage__V1__WorkerStatus *worker_zfs_judge(const struct worker_datasets 
                                                    const struct worker_dataset *pool, const char *health,
                                                    struct atl_arena *arena)
 {
-    Atoll__Storage__V1__WorkerStatus *status = pb_storage_worker_status_new(arena);
+    auto status = pb_storage_worker_status_new(arena);
     const uint64_t total = pool->used_bytes + pool->avail_bytes;
     const size_t length = strcspn(health, "\t\n");
     const uint64_t percent = health[length] == '\t' ? read_number(health + length + 1) : 0;

@@ -67,7 +67,7 @@ static void mark_linked_devices(struct worker_disks *disks)
 enum atl_code worker_disks_mark_osds(struct worker_disks *disks, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf conf = {0};
-    Atoll__Ceph__V1__Report report = pb_ceph_report();
+    auto report = pb_ceph_report();
     if (atl_fs_read("/etc/ceph/ceph.conf", CONF_MAX_BYTES, NULL, &conf, NULL) != ATL_OK)
         return ATL_OK;
     mark_linked_devices(disks);

@@ -54,7 +54,7 @@ void worker_restart_progress(void)
 
 void worker_progress(double share)
 {
-    Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();
+    auto reply = pb_storage_worker_reply();
     const atl_ns now = atl_clock_monotonic();
     (void)pthread_mutex_lock(&output_lock);
     reported_share = share > reported_share ? share : reported_share;
@@ -149,7 +149,7 @@ const char *worker_find_mount(const struct worker_call *call, const char *path)
 Atoll__Storage__V1__WorkerVolume *worker_add_volume(struct worker_call *call, const char *name,
                                                     uint64_t size_bytes)
 {
-    Atoll__Storage__V1__WorkerVolume *volume = pb_storage_worker_volume_new(call->arena);
+    auto volume = pb_storage_worker_volume_new(call->arena);
     pb_storage_worker_volume_copy_name(volume, call->arena, name);
     pb_storage_worker_volume_set_size_bytes(volume, size_bytes);
     pb_storage_worker_reply_add_volumes(call->out, call->arena, &call->volume_capacity, volume);

@@ -159,7 +159,7 @@ enum atl_code worker_ceph_identify(struct worker_call *call, struct atl_error *e
     const int result = RADOS(cluster_fsid)(ceph.cluster, fsid, sizeof fsid);
     if (result < 0)
         return worker_ceph_fail(&ceph, result, err);
-    Atoll__Storage__V1__WorkerFinding *finding = pb_storage_worker_finding_new(call->arena);
+    auto finding = pb_storage_worker_finding_new(call->arena);
     pb_storage_worker_finding_copy_name(finding, call->arena, fsid);
     pb_storage_worker_reply_add_findings(call->out, call->arena, NULL, finding);
     return ATL_OK;

@@ -239,8 +239,8 @@ static Atoll__Storage__V1__NetworkSource *describe_source(const struct worker_ca
                                                           const struct worker_portal *portal,
                                                           unsigned int lun)
 {
-    Atoll__Storage__V1__NetworkSource *source = pb_storage_network_source_new(call->arena);
-    Atoll__Storage__V1__NetworkHost *host = pb_storage_network_host_new(call->arena);
+    auto source = pb_storage_network_source_new(call->arena);
+    auto host = pb_storage_network_host_new(call->arena);
     size_t capacity = 0;
     host->name = portal->host;
     host->port = portal->port;

@@ -104,7 +104,7 @@ static enum atl_code log_in(struct worker_call *call, const char *address, struc
 static enum atl_code discover_portals(struct worker_call *call, const struct worker_portal *portal,
                                       const char *ret_portals[PORTALS_MAX], struct atl_error *err)
 {
-    Atoll__Storage__V1__WorkerReply found = pb_storage_worker_reply();
+    auto found = pb_storage_worker_reply();
     char *output = NULL;
     size_t count = 0;
     ATL_TRY(worker_probe_port(portal->host, portal->port, err));
@@ -127,7 +127,7 @@ static enum atl_code discover_portals(struct worker_call *call, const struct wor
 /* While the storage's portal is down, the records of an earlier discovery name the others. */
 static void recall_portals(struct worker_call *call, const char *ret_portals[PORTALS_MAX])
 {
-    Atoll__Storage__V1__WorkerReply found = pb_storage_worker_reply();
+    auto found = pb_storage_worker_reply();
     char *output = NULL;
     if (RUN(call, &output, NULL, "iscsiadm", "--mode=node") == ATL_OK)
         worker_targets_read(output, call->arena, &found);

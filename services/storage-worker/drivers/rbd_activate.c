@@ -10,7 +10,7 @@
 static Atoll__Storage__V1__NetworkSource *describe_source(struct worker_call *call,
                                                           const struct worker_ceph *ceph)
 {
-    Atoll__Storage__V1__NetworkSource *source = pb_storage_network_source_new(call->arena);
+    auto source = pb_storage_network_source_new(call->arena);
     const char *space = call->settings->namespace_;
     size_t capacity = 0;
     pb_storage_network_source_set_protocol(source, "rbd");
@@ -22,7 +22,7 @@ static Atoll__Storage__V1__NetworkSource *describe_source(struct worker_call *ca
     for (char *rest = atl_arena_copy_text(call->arena, ceph->monitors); rest != NULL;) {
         char *name = strsep(&rest, ",");
         char *colon = strrchr(name, ':');
-        Atoll__Storage__V1__NetworkHost *host = pb_storage_network_host_new(call->arena);
+        auto host = pb_storage_network_host_new(call->arena);
         if (colon != NULL && (name[0] == '[' ? colon[-1] == ']' : colon == strchr(name, ':'))) {
             *colon = '\0';
             host->port = colon + 1;

@@ -137,7 +137,7 @@ enum atl_code worker_rbd_register(struct worker_call *call, const struct worker_
             client++;
         if (client == survey->client_count)
             continue;
-        Atoll__Storage__V1__WorkerFinding *finding = pb_storage_worker_finding_new(call->arena);
+        auto finding = pb_storage_worker_finding_new(call->arena);
         pb_storage_worker_finding_set_name(finding, survey->nodes[i].name);
         pb_storage_worker_reply_add_findings(call->out, call->arena, &capacity, finding);
     }

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *text = atl_arena_strndup(&arena, (const char *)data, size);
     const struct worker_disk_facts facts = {
         .lsblk = text, .groups = worker_groups_read(atl_arena_strdup(&arena, text), &arena)};
-    Atoll__Disk__V1__Report report = pb_disk_report();
+    auto report = pb_disk_report();
     Atoll__Disk__V1__DiskList disks;
     if (worker_disks_read(&facts, &arena, &disks, NULL) == ATL_OK)
         for (size_t i = 0; i < disks.n_entry; i++)

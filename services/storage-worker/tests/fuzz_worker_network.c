@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *text = atl_arena_strndup(&arena, (const char *)data, size);
-    Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();
+    auto reply = pb_storage_worker_reply();
     worker_targets_read(atl_arena_strdup(&arena, text), &arena, &reply);
     for (size_t i = 0; i < reply.n_findings; i++)
         atl_assert(reply.findings[i]->detail[0] != '-' && strchr(reply.findings[i]->name, '/') == NULL);

@@ -205,7 +205,7 @@ static void a_scan_leaves_out_hidden_shares(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char listing[] = "Disk|print$|Drivers\nDisk|my media|Films\nIPC|IPC$|Service\nSMB1 disabled\n";
-    Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();
+    auto reply = pb_storage_worker_reply();
     worker_findings_read(WORKER_SHARES, listing, &arena, &reply);
     assert_int_equal(reply.n_findings, 1);
     assert_string_equal(reply.findings[0]->name, "my media");

@@ -165,7 +165,7 @@ static const char *layout_of(const char *level, const char *letters, Atoll__Disk
                              struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    Atoll__Disk__V1__Job job = pb_disk_job();
+    auto job = pb_disk_job();
     struct atl_error error = {0};
     const char **argv = NULL;
     job.draid = draid;

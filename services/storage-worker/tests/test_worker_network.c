@@ -12,7 +12,7 @@ static void a_discovery_yields_no_options(void **)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char listing[] = "[2001:db8::1]:3261,2 iqn.2026-01.org.example:a\n--op=delete:1,1 iqn.b\nsan:3260,1 "
                      "--logout\nsan eui.02\n";
-    Atoll__Storage__V1__WorkerReply reply = pb_storage_worker_reply();
+    auto reply = pb_storage_worker_reply();
     worker_targets_read(listing, &arena, &reply);
     assert_int_equal(reply.n_findings, 2);
     assert_string_equal(reply.findings[0]->detail, "[2001:db8::1]:3261");

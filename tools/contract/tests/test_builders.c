@@ -5,7 +5,7 @@
 
 static void setters_mark_even_zero_as_given(void **)
 {
-    Atoll__Store__V1__File file = pb_store_file();
+    auto file = pb_store_file();
     assert_false(file.has_absent || file.has_content);
     pb_store_file_set_absent(&file, false);
     pb_store_file_set_content(&file, "", 0);
@@ -15,7 +15,7 @@ static void setters_mark_even_zero_as_given(void **)
 static void set_borrows_a_string_and_copy_copies_it(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Store__V1__File *file = pb_store_file_new(&arena);
+    auto file = pb_store_file_new(&arena);
     const char *path = "user.cfg";
     pb_store_file_set_path(file, path);
     assert_ptr_equal(file->path, path);
@@ -29,7 +29,7 @@ static void set_borrows_a_string_and_copy_copies_it(void **)
 static void add_keeps_the_items_of_an_existing_list(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Store__V1__ListReply reply = pb_store_list_reply();
+    auto reply = pb_store_list_reply();
     const Atoll__Store__V1__File *files[100];
     size_t capacity = 0;
     for (size_t i = 0; i < ATL_COUNT(files); i++) {

@@ -137,7 +137,7 @@ Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest
                                                        struct atl_arena *arena)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
-    Atoll__Backup__V1__IncludedGuest *row = pb_backup_included_guest_new(arena);
+    auto row = pb_backup_included_guest_new(arena);
     const ProtobufCMessage *file = decode(guest, &scratch);
     struct atl_param *options = NULL;
     size_t count = 0;
@@ -156,7 +156,7 @@ Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest
             row->name = atl_arena_strdup(arena, options[i].value);
         if (reason == NULL)
             continue;
-        Atoll__Backup__V1__IncludedVolume *volume = pb_backup_included_volume_new(arena);
+        auto volume = pb_backup_included_volume_new(arena);
         volume->id = atl_arena_format(arena, "%" PRIu32 ":%s", guest->vmid, option.name);
         volume->name = atl_arena_strdup(arena, name);
         pb_backup_included_volume_set_included(volume, included);

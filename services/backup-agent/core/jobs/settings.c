@@ -35,7 +35,7 @@ void *backup_message_convert(const struct atl_message *from, const void *message
 Atoll__Backup__V1__VzdumpSettings *backup_settings_copy(const Atoll__Backup__V1__VzdumpSettings *settings,
                                                         struct atl_arena *arena)
 {
-    Atoll__Backup__V1__VzdumpSettings *copy = pb_backup_vzdump_settings_new(arena);
+    auto copy = pb_backup_vzdump_settings_new(arena);
     if (settings != NULL) {
         copy = atl_repack(&settings->base, table, arena);
     }
@@ -223,7 +223,7 @@ Atoll__Backup__V1__GuestBackup *backup_settings_request(const Atoll__Backup__V1_
 {
     const Atoll__Backup__V1__VzdumpOptions *options = backup_settings_complete(settings, arena)->options;
     const Atoll__Backup__V1__Performance *performance = settings->performance;
-    Atoll__Backup__V1__GuestBackup *request = pb_backup_guest_backup_new(arena);
+    auto request = pb_backup_guest_backup_new(arena);
     request->storage = options->storage;
     request->dumpdir = options->dumpdir;
     request->mode = options->mode;

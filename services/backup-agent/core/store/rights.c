@@ -51,7 +51,7 @@ bool backup_rights_collect(struct atl_subject *subject, Atoll__Datastore__V1__Ad
         if (ns == NULL || strcmp(path, last) == 0)
             continue;
         last = path;
-        Atoll__Datastore__V1__Grant *grant = pb_datastore_grant_new(arena);
+        auto grant = pb_datastore_grant_new(arena);
         grant->ns = atl_arena_strdup(arena, ns);
         grant->rights = rights_of(subject, path);
         /* No namespace begins with a hyphen, so this path only inherits. */

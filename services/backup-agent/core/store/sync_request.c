@@ -32,7 +32,7 @@ bool backup_rate_from_text(const char *text, struct atl_arena *arena, uint32_t *
 
 static Atoll__Datastore__V1__SyncSettings *read_settings(struct backup_request *request)
 {
-    Atoll__Datastore__V1__SyncSettings *settings = pb_datastore_sync_settings_new(&request->arena);
+    auto settings = pb_datastore_sync_settings_new(&request->arena);
     const char *remote_ns = backup_param_namespace(request, "remote-ns");
     uint64_t last = backup_param_number(request, "transfer-last", 0);
     pb_datastore_sync_settings_set_ns(settings, backup_param_namespace(request, "ns"));
@@ -62,7 +62,7 @@ static const char *find_unbuilt_option(struct backup_request *request)
 enum atl_code backup_sync_from_request(struct backup_request *request, const char *direction,
                                        Atoll__Datastore__V1__Sync **ret_sync, struct atl_error *err)
 {
-    Atoll__Datastore__V1__Sync *sync = pb_datastore_sync_new(&request->arena);
+    auto sync = pb_datastore_sync_new(&request->arena);
     const char *rate_name = strcmp(direction, "pull") == 0 ? "rate-in" : "rate-out";
     const char *rate = backup_param_text(request, rate_name, "0");
     const char *unbuilt = find_unbuilt_option(request);

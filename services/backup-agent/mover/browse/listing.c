@@ -75,7 +75,7 @@ enum atl_code backup_browse_listing_add(struct backup_browse_listing *listing, c
 {
     static const char letters[] = "hpcfdfbffflfsfff"; /* by enum atl_pxar_kind */
     struct atl_arena *arena = listing->arena;
-    Atoll__Backup__V1__FileListRow *row = pb_backup_file_list_row_new(arena);
+    auto row = pb_backup_file_list_row_new(arena);
     ATL_FREE_AT_EXIT char *path = atl_format("/%s%s%s", listing->folder, *listing->folder ? "/" : "", name);
     row->filepath = backup_browse_base64(path, arena);
     row->text = backup_browse_readable(name, arena);

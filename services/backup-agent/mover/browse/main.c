@@ -142,7 +142,7 @@ static enum atl_code open_output(void *user, const char *filename, struct atl_er
     ATL_CLEANUP(atl_stream_server_close) struct atl_stream_server *server = NULL;
     struct atl_stream_offer offer;
     ATL_TRY(atl_stream_listen(output->address, &server, &offer, err));
-    Atoll__Backup__V1__BrowseReply reply = pb_backup_browse_reply();
+    auto reply = pb_backup_browse_reply();
     reply.download = pb_backup_file_download_reply_new(&arena);
     reply.download->filename = atl_arena_strdup(&arena, filename);
     reply.download->offer = pb_console_offer_new(&arena);
@@ -202,7 +202,7 @@ static void answer_request(const Atoll__Backup__V1__BrowseRequest *request, cons
                            struct atl_error *error)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Backup__V1__BrowseReply reply = pb_backup_browse_reply();
+    auto reply = pb_backup_browse_reply();
     enum atl_code code =
         browse.is_spent ? error->code : serve_request(request, address, &arena, &reply, error);
     if (code != ATL_OK) {

@@ -43,7 +43,7 @@ static enum atl_code describe_backup(const struct atl_pbs_place *place, struct a
         return atl_fail(err, ATL_E_INVALID, NULL, "it does not contain the configuration of a container");
     if (config.length > BACKUP_FILES_TEXT_MAX || firewall.length > BACKUP_FILES_TEXT_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "its configuration is too large");
-    Atoll__Backup__V1__FilesContents contents = pb_backup_files_contents();
+    auto contents = pb_backup_files_contents();
     contents.config = config.data;
     contents.firewall = firewall.data;
     pb_backup_files_contents_set_is_split(&contents, is_split);

@@ -104,7 +104,7 @@ static enum atl_code open_disks(struct backup_image_job *job, struct atl_error *
 
 static enum atl_code describe(struct backup_image_job *job, struct atl_error *err)
 {
-    Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+    auto contents = pb_backup_image_contents();
     if (job->archive >= 0)
         ATL_TRY(backup_image_vma_describe(job, &contents, err));
     else

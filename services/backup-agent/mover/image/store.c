@@ -218,7 +218,7 @@ enum atl_code backup_image_store_describe(struct backup_image_job *job,
         const char *ending = strstr(file->name, IMAGE_ENDING);
         if (ending == NULL || strcmp(ending, IMAGE_ENDING) != 0)
             continue;
-        Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(&job->arena);
+        auto disk = pb_backup_image_disk_new(&job->arena);
         disk->device = atl_arena_strndup(&job->arena, file->name, (size_t)(ending - file->name));
         disk->size_bytes = file->size;
         pb_backup_image_contents_add_disk(contents, &job->arena, &capacity, disk);

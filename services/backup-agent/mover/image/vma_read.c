@@ -67,7 +67,7 @@ enum atl_code backup_image_vma_describe(struct backup_image_job *job,
         const struct atl_vma_device *device = &reader->header.devices[i];
         if (device->name == NULL)
             continue;
-        Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(&job->arena);
+        auto disk = pb_backup_image_disk_new(&job->arena);
         disk->device = atl_arena_strdup(&job->arena, device->name);
         disk->size_bytes = device->size_bytes;
         pb_backup_image_contents_add_disk(contents, &job->arena, &capacity, disk);

@@ -36,7 +36,7 @@ static void a_change_checks_its_options(void **)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct backup_replication_config config = read_config(&arena);
     struct backup_replication_job *job = &config.jobs[0];
-    Atoll__Replication__V1__UpdateJobRequest params = pb_replication_update_job_request();
+    auto params = pb_replication_update_job_request();
     pb_replication_update_job_request_set_remove(&params, "target");
     assert_int_equal(backup_replication_change(&config, job, &params, NULL), ATL_E_INVALID);
     pb_replication_update_job_request_set_remove(&params, "rate");
@@ -81,7 +81,7 @@ static void runs_follow_the_schedule_and_failures_back_off(void **)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct backup_replication_config config = read_config(&arena);
     const struct backup_replication_job *job = &config.jobs[0];
-    Atoll__Replication__V1__JobState runs = pb_replication_job_state();
+    auto runs = pb_replication_job_state();
     assert_int_equal(next_after_noon(job, &runs), 5);
     assert_int_equal(backup_replication_max_age_s(&config.jobs[1], NOON, NULL), 3600);
     struct backup_replication_config daily = read_config(&arena);

@@ -25,10 +25,10 @@ enum atl_code backup_print_provider(const struct backup_s3_query *query, struct 
 enum atl_code backup_print_usage(char *const *paths, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Datastore__V1__ListReply reply = pb_datastore_list_reply();
+    auto reply = pb_datastore_list_reply();
     for (; *paths != NULL; paths++) {
         BACKUP_STORE_AT_EXIT struct backup_store store = {0};
-        Atoll__Datastore__V1__Store *row = pb_datastore_store_new(&arena);
+        auto row = pb_datastore_store_new(&arena);
         struct backup_usage usage;
         struct atl_error error = {0};
         pb_datastore_list_reply_add_entry(&reply, &arena, NULL, row);
@@ -55,7 +55,7 @@ static Atoll__Datastore__V1__Snapshot *describe_snapshot(const struct backup_sto
 {
     ATL_PBS_MANIFEST_AT_EXIT struct atl_pbs_manifest manifest = {0};
     ATL_FREE_AT_EXIT char *path = backup_snapshot_path(ref, NULL);
-    Atoll__Datastore__V1__Snapshot *row = pb_datastore_snapshot_new(arena);
+    auto row = pb_datastore_snapshot_new(arena);
     pb_datastore_snapshot_copy_snapshot(row, arena, path);
     pb_datastore_snapshot_set_ns(row, ref->ns);
     pb_datastore_snapshot_set_time(row, ref->snapshot.time);
@@ -77,7 +77,7 @@ enum atl_code backup_print_snapshots(const struct backup_store *store, struct at
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct backup_scope all = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
-    Atoll__Datastore__V1__SnapshotsReply reply = pb_datastore_snapshots_reply();
+    auto reply = pb_datastore_snapshots_reply();
     struct backup_refs groups;
     size_t capacity = 0;
     BACKUP_LEDGER_FILE_AT_EXIT struct backup_ledger_file ledger = {0};

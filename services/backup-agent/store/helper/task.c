@@ -34,7 +34,7 @@ static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datas
                               struct atl_arena *arena, struct atl_error *err)
 {
     const Atoll__Datastore__V1__Sync *sync = job->sync;
-    Atoll__Backup__V1__PlanRequest plan = pb_backup_plan_request();
+    auto plan = pb_backup_plan_request();
     const ProtobufCMessage *output = NULL;
     plan.storage = sync->remote;
     plan.vmid = ANY_VMID;

@@ -185,7 +185,7 @@ enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Jo
                                  struct atl_arena *arena, struct atl_error *err)
 {
     struct setup setup = {.task = task, .job = job, .arena = arena};
-    Atoll__Backup__V1__GiveFolderRequest folder = pb_backup_give_folder_request();
+    auto folder = pb_backup_give_folder_request();
     const ProtobufCMessage *output = NULL;
     folder.path = job->store->path;
     if (job->storage != NULL)

@@ -32,12 +32,12 @@ static enum atl_code judge_named(const struct backup_store *store,
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     BACKUP_LEDGER_FILE_AT_EXIT struct backup_ledger_file ledger = {0};
-    Atoll__Datastore__V1__SnapshotsReply rows = pb_datastore_snapshots_reply();
+    auto rows = pb_datastore_snapshots_reply();
     size_t capacity = 0;
     ATL_TRY(backup_ledger_file_init(&ledger, store->fd, err));
     for (size_t i = 0; i < named->count; i++) {
         ATL_FREE_AT_EXIT char *path = backup_snapshot_path(&named->items[i], NULL);
-        Atoll__Datastore__V1__Snapshot *row = pb_datastore_snapshot_new(&arena);
+        auto row = pb_datastore_snapshot_new(&arena);
         pb_datastore_snapshot_copy_snapshot(row, &arena, path);
         pb_datastore_snapshot_set_protected(row, backup_snapshot_is_protected(store, &named->items[i]));
         pb_datastore_snapshot_set_locked_until(row, backup_ledger_file_find_lock(&ledger, &named->items[i]));

@@ -127,7 +127,7 @@ static enum atl_code probe_locks(struct backup_s3 *s3, struct atl_error *err)
 
 enum atl_code backup_bucket_probe(struct backup_bucket *bucket, struct atl_error *err)
 {
-    Atoll__Datastore__V1__Abilities abilities = pb_datastore_abilities();
+    auto abilities = pb_datastore_abilities();
     struct atl_error why = {0};
     ATL_TRY(probe_objects(bucket->s3, &abilities, err));
     backup_work_log(&bucket->work, "the bucket keeps %s versions, and has %sconditional writes",
@@ -149,7 +149,7 @@ enum atl_code backup_bucket_probe(struct backup_bucket *bucket, struct atl_error
 static enum atl_code find_abilities(struct backup_s3 *s3, struct atl_arena *arena,
                                     const ProtobufCMessage **ret_answer, struct atl_error *err)
 {
-    Atoll__Datastore__V1__Abilities *abilities = pb_datastore_abilities_new(arena);
+    auto abilities = pb_datastore_abilities_new(arena);
     ATL_TRY(probe_objects(s3, abilities, err));
     const enum atl_code code = abilities->versioning ? probe_locks(s3, err) : ATL_E_UNIMPLEMENTED;
     if (code != ATL_OK && !is_refusal(code))
@@ -162,12 +162,12 @@ static enum atl_code find_abilities(struct backup_s3 *s3, struct atl_arena *aren
 static enum atl_code find_buckets(struct backup_s3 *s3, struct atl_arena *arena,
                                   const ProtobufCMessage **ret_answer, struct atl_error *err)
 {
-    Atoll__Datastore__V1__BucketsReply *reply = pb_datastore_buckets_reply_new(arena);
+    auto reply = pb_datastore_buckets_reply_new(arena);
     struct atl_list names = {0};
     size_t capacity = 0;
     ATL_TRY(backup_s3_list_buckets(s3, arena, &names, err));
     for (size_t i = 0; i < names.count; i++) {
-        Atoll__Datastore__V1__BucketName *row = pb_datastore_bucket_name_new(arena);
+        auto row = pb_datastore_bucket_name_new(arena);
         pb_datastore_bucket_name_set_name(row, names.items[i]);
         pb_datastore_buckets_reply_add_entry(reply, arena, &capacity, row);
     }

@@ -126,8 +126,8 @@ static enum atl_code make_identity(struct backup_bucket *bucket, struct atl_erro
 static enum atl_code save_status(const struct backup_bucket *bucket, struct atl_error *err)
 {
     const struct backup_s3_counters *counters = backup_s3_counters(bucket->s3);
-    Atoll__Datastore__V1__Store row = pb_datastore_store();
-    Atoll__Datastore__V1__BucketStatus status = pb_datastore_bucket_status();
+    auto row = pb_datastore_store();
+    auto status = pb_datastore_bucket_status();
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     uint64_t count = 0;
     row.bucket_status = &status;

@@ -56,7 +56,7 @@ void backup_connection_close_bus(struct backup_connection *connection)
 
 enum atl_code backup_rest_login(struct backup_connection *connection, struct backup_call *call)
 {
-    Atoll__Datastore__V1__TicketRequest input = pb_datastore_ticket_request();
+    auto input = pb_datastore_ticket_request();
     input.pid = getpid();
     pb_datastore_ticket_request_set_username(&input, backup_param_need_text(&call->request, "username"));
     pb_datastore_ticket_request_set_password(&input, backup_param_need_text(&call->request, "password"));
@@ -78,7 +78,7 @@ enum atl_code backup_access_admit(struct backup_access *access, struct backup_ca
     if (request->token == NULL && request->ticket == NULL)
         return atl_fail(&call->error, ATL_E_UNAUTHENTICATED, NULL,
                         "authentication failed: the request has no API token and no ticket");
-    Atoll__Datastore__V1__AdmitRequest input = pb_datastore_admit_request();
+    auto input = pb_datastore_admit_request();
     input.pid = getpid();
     pb_datastore_admit_request_set_token(&input, request->token);
     pb_datastore_admit_request_set_ticket(&input, request->ticket);

@@ -27,7 +27,7 @@ static bool is_revoked(struct backup_guard *guard)
 {
     const struct backup_access *access = guard->access;
     ATL_CLEANUP(backup_call_done) struct backup_call call = {0};
-    Atoll__Datastore__V1__ReadmitRequest input = pb_datastore_readmit_request();
+    auto input = pb_datastore_readmit_request();
     const ProtobufCMessage *output = NULL;
     input.pid = getpid();
     input.assertion = access->admission->assertion;

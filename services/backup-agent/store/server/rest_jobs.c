@@ -19,7 +19,7 @@ static enum atl_code need_admin_below(const struct backup_access *access, const 
 
 enum atl_code backup_rest_start_gc(struct backup_access *access, struct backup_call *call)
 {
-    Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
+    auto job = pb_datastore_start_job_request();
     ATL_TRY(backup_access_need(access, "", BACKUP_RIGHT_ADMIN, call));
     return backup_access_start_job(access, &job, call);
 }
@@ -27,9 +27,9 @@ enum atl_code backup_rest_start_gc(struct backup_access *access, struct backup_c
 enum atl_code backup_rest_start_verify(struct backup_access *access, struct backup_call *call)
 {
     struct backup_request *request = &call->request;
-    Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
-    Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
-    Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
+    auto job = pb_datastore_start_job_request();
+    auto scope = pb_datastore_scope();
+    auto verify = pb_datastore_verify_request();
     job.verify = &verify;
     verify.scope = &scope;
     pb_datastore_scope_set_ns(&scope, backup_param_namespace(request, "ns"));
@@ -53,7 +53,7 @@ enum atl_code backup_rest_start_verify(struct backup_access *access, struct back
 static enum atl_code start_move(struct backup_access *access, Atoll__Datastore__V1__Move *move,
                                 struct backup_call *call)
 {
-    Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
+    auto job = pb_datastore_start_job_request();
     const Atoll__Datastore__V1__Scope *scope = move->scope;
     const char *inside = backup_namespace_below(move->target_ns, scope->ns);
     job.move = move;
@@ -68,8 +68,8 @@ static enum atl_code start_move(struct backup_access *access, Atoll__Datastore__
 
 enum atl_code backup_rest_move_group(struct backup_access *access, struct backup_call *call)
 {
-    Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
-    Atoll__Datastore__V1__Move move = pb_datastore_move();
+    auto scope = pb_datastore_scope();
+    auto move = pb_datastore_move();
     struct backup_ref group;
     move.scope = &scope;
     pb_datastore_move_set_target_ns(&move, backup_param_namespace(&call->request, "target-ns"));
@@ -85,8 +85,8 @@ enum atl_code backup_rest_move_group(struct backup_access *access, struct backup
 enum atl_code backup_rest_move_namespace(struct backup_access *access, struct backup_call *call)
 {
     struct backup_request *request = &call->request;
-    Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
-    Atoll__Datastore__V1__Move move = pb_datastore_move();
+    auto scope = pb_datastore_scope();
+    auto move = pb_datastore_move();
     move.scope = &scope;
     (void)backup_param_need_text(request, "target-ns");
     pb_datastore_scope_set_ns(&scope, backup_param_namespace(request, "ns"));
@@ -103,7 +103,7 @@ enum atl_code backup_rest_move_namespace(struct backup_access *access, struct ba
 /* The agent checks the permission on the remote. */
 enum atl_code backup_rest_sync(struct backup_access *access, const char *direction, struct backup_call *call)
 {
-    Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
+    auto job = pb_datastore_start_job_request();
     pb_datastore_start_job_request_set_remote_store(&job,
                                                     backup_param_need_text(&call->request, "remote-store"));
     ATL_TRY(backup_sync_from_request(&call->request, direction, &job.sync, &call->error));

@@ -244,7 +244,7 @@ enum atl_code backup_rest_get_node_status(struct backup_access *access, struct b
     static const char *const same[] = {"cpu",    "wait",     "memory",  "swap",
                                        "uptime", "kversion", "cpuinfo", "current-kernel"};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    Atoll__Node__V1__GetStatusRequest request = pb_node_get_status_request();
+    auto request = pb_node_get_status_request();
     const ProtobufCMessage *output = NULL;
     pb_node_get_status_request_set_node(&request, access->connection->node);
     ATL_TRY(backup_access_call(access, &atl_rpc_node_v1_Nodes_GetStatus, &request.base, call, &output));

@@ -271,9 +271,9 @@ static enum atl_code put_blob(struct backup_session *session, struct backup_call
 static void verify_new(const struct backup_session *session)
 {
     ATL_CLEANUP(backup_call_done) struct backup_call call = {0};
-    Atoll__Datastore__V1__Scope scope = pb_datastore_scope();
-    Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
-    Atoll__Datastore__V1__StartJobRequest job = pb_datastore_start_job_request();
+    auto scope = pb_datastore_scope();
+    auto verify = pb_datastore_verify_request();
+    auto job = pb_datastore_start_job_request();
     job.verify = &verify;
     verify.scope = &scope;
     pb_datastore_scope_set_ns(&scope, session->ref.ns);

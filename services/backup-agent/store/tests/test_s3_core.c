@@ -19,7 +19,7 @@
 static void a_signature_covers_escaped_and_sorted_parts(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Datastore__V1__Account account = pb_datastore_account();
+    auto account = pb_datastore_account();
     account.endpoint = pb_datastore_endpoint_new(&arena);
     account.endpoint->settings = pb_datastore_endpoint_settings_new(&arena);
     pb_datastore_account_set_secret(&account, "secret");
@@ -134,7 +134,7 @@ static void the_writer_keeps_its_version_and_a_reader_chooses_by_time(void **)
 static void a_reused_chunk_is_always_locked_and_extended_once_a_generation(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    Atoll__Datastore__V1__Store store = pb_datastore_store();
+    auto store = pb_datastore_store();
     struct backup_s3_object chunk = {0};
     struct backup_s3_lock lock;
     unsigned int extensions = 0;
@@ -159,7 +159,7 @@ static void a_reused_chunk_is_always_locked_and_extended_once_a_generation(void 
 
 static void a_planted_snapshot_prevents_no_copy(void **)
 {
-    Atoll__Datastore__V1__SyncSettings settings = pb_datastore_sync_settings();
+    auto settings = pb_datastore_sync_settings();
     struct backup_sync_entry source[2], target[2];
     pb_datastore_sync_settings_set_resync_corrupt(&settings, true);
     for (int i = 0; i < 2; i++) {

@@ -88,7 +88,7 @@ static void rights_follow_the_rules_of_the_namespaces(void **)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_subject subject;
     atl_subject_assume(&subject, atl_acl_parse(users, sizeof users - 1, &arena, NULL), "a@pve", &arena);
-    Atoll__Datastore__V1__AdmittedStore admitted = pb_datastore_admitted_store();
+    auto admitted = pb_datastore_admitted_store();
     admitted.store = pb_datastore_store_new(&arena);
     pb_datastore_store_set_store(admitted.store, "s");
     assert_true(backup_rights_collect(&subject, &admitted, &arena));
@@ -132,7 +132,7 @@ static void a_sync_copies_newer_snapshots_and_removes_only_its_own(void **)
         {.snapshot = {"vm", "2", 1}, .finished = true}};
     static const enum backup_sync_action in_source[] = {[2] = BACKUP_SYNC_COPY, [5] = BACKUP_SYNC_BLOCKED};
     static const enum backup_sync_action in_target[5] = {[0] = BACKUP_SYNC_REMOVE, [2] = BACKUP_SYNC_REMOVE};
-    Atoll__Datastore__V1__SyncSettings settings = pb_datastore_sync_settings();
+    auto settings = pb_datastore_sync_settings();
     pb_datastore_sync_settings_set_transfer_last(&settings, 1);
     pb_datastore_sync_settings_set_remove_vanished(&settings, true);
     assert_int_equal(backup_sync_plan(&settings, (struct backup_sync_list){source, ATL_COUNT(source)},
@@ -149,7 +149,7 @@ static void a_sync_keeps_the_last_good_copy_while_the_source_has_only_damaged_on
     struct backup_sync_entry source[] = {{.snapshot = {"vm", "1", 3}, .finished = true, .failed = true}};
     struct backup_sync_entry target[] = {{.snapshot = {"vm", "1", 1}, .finished = true, .is_own = true},
                                          {.snapshot = {"vm", "1", 2}, .finished = true, .is_own = true}};
-    Atoll__Datastore__V1__SyncSettings settings = pb_datastore_sync_settings();
+    auto settings = pb_datastore_sync_settings();
     pb_datastore_sync_settings_set_remove_vanished(&settings, true);
     assert_int_equal(backup_sync_plan(&settings, (struct backup_sync_list){source, ATL_COUNT(source)},
                                       (struct backup_sync_list){target, ATL_COUNT(target)}, NULL),
@@ -170,19 +170,19 @@ static void the_time_of_a_verification_comes_from_its_upid(void **)
 
 static void a_store_verifies_and_a_bucket_gets_nothing_plain_by_default(void **)
 {
-    Atoll__Datastore__V1__Settings settings = pb_datastore_settings();
-    Atoll__Datastore__V1__Store store = pb_datastore_store();
+    auto settings = pb_datastore_settings();
+    auto store = pb_datastore_store();
     store.settings = &settings;
     assert_true(backup_is_due(backup_verify_schedule(&store), 0, 8 * 86400, NULL));
-    Atoll__Datastore__V1__Backend backend = pb_datastore_backend();
-    Atoll__Datastore__V1__Location location = pb_datastore_location();
+    auto backend = pb_datastore_backend();
+    auto location = pb_datastore_location();
     location.backend = &backend;
     store.location = &location;
     assert_true(backup_is_due(backup_verify_schedule(&store), 0, 32 * 86400, NULL));
     pb_datastore_settings_set_verify_schedule(&settings, "never");
     assert_false(backup_is_due(backup_verify_schedule(&store), 0, 800 * 86400, NULL));
 
-    Atoll__Datastore__V1__SyncSettings job = pb_datastore_sync_settings();
+    auto job = pb_datastore_sync_settings();
     assert_true(backup_sync_exposes(&job, &(struct backup_sync_entry){0}));
     assert_false(backup_sync_exposes(&job, &(struct backup_sync_entry){.encrypted = true}));
     pb_datastore_sync_settings_set_encrypted_only(&job, false);
@@ -238,8 +238,8 @@ static enum atl_code judge_deletion(const char *group, int64_t now)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     static const char *const paths[] = {"vm/1/old", "vm/1/locked", "vm/10/protected", "ns/vm/ct/2/old"};
-    Atoll__Datastore__V1__DeleteSnapshotsRequest request = pb_datastore_delete_snapshots_request();
-    Atoll__Datastore__V1__SnapshotsReply all = pb_datastore_snapshots_reply();
+    auto request = pb_datastore_delete_snapshots_request();
+    auto all = pb_datastore_snapshots_reply();
     for (size_t i = 0; i < ATL_COUNT(paths); i++) {
         pb_datastore_snapshots_reply_add_entry(&all, &arena, NULL, pb_datastore_snapshot_new(&arena));
         pb_datastore_snapshot_set_snapshot(all.entry[i], paths[i]);

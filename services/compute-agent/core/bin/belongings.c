@@ -121,7 +121,7 @@ static void add_belonging(Atoll__Bin__V1__Record *record, const char *kind, cons
                           size_t count, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf form = {0};
-    Atoll__Bin__V1__Belonging *belonging = pb_bin_belonging_new(arena);
+    auto belonging = pb_bin_belonging_new(arena);
     atl_form_encode(params, count, &form);
     pb_bin_belonging_set_kind(belonging, kind);
     pb_bin_belonging_copy_settings(belonging, arena, form.data);

@@ -50,8 +50,8 @@ char *compute_former_describe(const Atoll__Bin__V1__Record *record, struct atl_a
 struct compute_bin_call compute_former_plan_job(struct atl_param job, uint32_t former_vmid, uint32_t vmid,
                                                 const char *present, struct atl_arena *arena)
 {
-    Atoll__Bin__V1__Record record = pb_bin_record();
-    Atoll__Bin__V1__Belonging belonging = pb_bin_belonging();
+    auto record = pb_bin_record();
+    auto belonging = pb_bin_belonging();
     pb_bin_belonging_set_kind(&belonging, job.name);
     pb_bin_belonging_set_settings(&belonging, job.value);
     if (!is_backup_job(&belonging))

@@ -282,7 +282,7 @@ void compute_ct_note_orphaned_snapshots(const struct compute_ct_doc *old, const 
              slot->name != NULL; slot++) {
             if (slot->repeated || !compute_cleanup_keeps(kept, kept_count, *slot->volume))
                 continue;
-            Atoll__Guest__V1__JournalSnapshot *orphan = pb_guest_journal_snapshot_new(doc->arena);
+            auto orphan = pb_guest_journal_snapshot_new(doc->arena);
             pb_guest_journal_snapshot_set_name(orphan, section->name);
             orphan->volume = *slot->volume;
             pb_guest_journal_add_old_snapshot(journal, doc->arena, &capacity, orphan);

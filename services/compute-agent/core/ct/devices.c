@@ -33,7 +33,7 @@ enum atl_code compute_ct_build_devices(struct compute_ct_build *build)
         const Atoll__Lxc__V1__Dev *dev = config->dev[i]->value;
         char *slot = atl_arena_format(build->arena, "dev%" PRIu32, config->dev[i]->index);
         ATL_TRY(check_device(build, slot, dev));
-        Atoll__Lxc__V1__Device *device = pb_lxc_device_new(build->arena);
+        auto device = pb_lxc_device_new(build->arena);
         device->slot = slot;
         device->path = dev->path;
         device->uid = (uint32_t)dev->uid;

@@ -28,7 +28,7 @@ static void add_missing_messages(Atoll__Lxc__V1__File *file, struct atl_arena *a
 
 Atoll__Lxc__V1__File *compute_ct_file_new(struct atl_arena *arena)
 {
-    Atoll__Lxc__V1__File *file = pb_lxc_file_new(arena);
+    auto file = pb_lxc_file_new(arena);
     add_missing_messages(file, arena);
     return file;
 }
@@ -150,7 +150,7 @@ void compute_ct_doc_set_lock(struct compute_ct_doc *doc, const char *lock)
 
 Atoll__Lxc__V1__Config *compute_ct_doc_desired(const struct compute_ct_doc *doc)
 {
-    Atoll__Lxc__V1__Config *config = pb_lxc_config_new(doc->arena);
+    auto config = pb_lxc_config_new(doc->arena);
     atl_message_merge(config_table, &config->base, &doc->now->config->base, doc->arena);
     char name[COMPUTE_CT_NAME];
     for (const char *at = doc->pending_delete; compute_ct_next_name(&at, name);)
@@ -162,7 +162,7 @@ Atoll__Lxc__V1__Config *compute_ct_doc_desired(const struct compute_ct_doc *doc)
 
 static Atoll__Lxc__V1__PendingEntry *new_pending_row(struct atl_arena *arena, const char *key)
 {
-    Atoll__Lxc__V1__PendingEntry *entry = pb_lxc_pending_entry_new(arena);
+    auto entry = pb_lxc_pending_entry_new(arena);
     entry->key = atl_arena_strdup(arena, key);
     return entry;
 }

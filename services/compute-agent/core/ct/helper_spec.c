@@ -57,7 +57,7 @@ static void fill_resolver(const Atoll__Lxc__V1__Config *config, const char *reso
 Atoll__Lxc__V1__Setup *compute_ct_setup_build(const Atoll__Lxc__V1__Config *config, uint32_t vmid,
                                               const char *resolv, struct atl_arena *arena)
 {
-    Atoll__Lxc__V1__Setup *setup = pb_lxc_setup_new(arena);
+    auto setup = pb_lxc_setup_new(arena);
     setup->ostype = atl_arena_strdup(arena, config->ostype ?: "unmanaged");
     setup->hostname = config->hostname ?: atl_arena_format(arena, "CT%" PRIu32, vmid);
     setup->timezone = config->timezone;
@@ -67,7 +67,7 @@ Atoll__Lxc__V1__Setup *compute_ct_setup_build(const Atoll__Lxc__V1__Config *conf
         const Atoll__Lxc__V1__Net *net = config->net[i]->value;
         if (net == NULL || net->name == NULL || (net->has_host_managed && net->host_managed))
             continue;
-        Atoll__Lxc__V1__SetupNet *entry = pb_lxc_setup_net_new(arena);
+        auto entry = pb_lxc_setup_net_new(arena);
         entry->name = net->name;
         entry->ip = net->ip;
         entry->gw = net->gw;
@@ -94,7 +94,7 @@ Atoll__Lxc__V1__IdMap *compute_ct_map_build(const Atoll__Lxc__V1__Config *config
     }
     if (!unprivileged)
         return NULL;
-    Atoll__Lxc__V1__IdMap *map = pb_lxc_id_map_new(arena);
+    auto map = pb_lxc_id_map_new(arena);
     map->first = first;
     map->count = count;
     return map;
@@ -102,7 +102,7 @@ Atoll__Lxc__V1__IdMap *compute_ct_map_build(const Atoll__Lxc__V1__Config *config
 
 Atoll__Lxc__V1__Mount *compute_ct_mount_build(const struct compute_ct_mount *mount, struct atl_arena *arena)
 {
-    Atoll__Lxc__V1__Mount *entry = pb_lxc_mount_new(arena);
+    auto entry = pb_lxc_mount_new(arena);
     pb_lxc_mount_copy_slot(entry, arena, mount->slot);
     pb_lxc_mount_copy_source(entry, arena, mount->volume);
     pb_lxc_mount_copy_options(entry, arena, mount->options);

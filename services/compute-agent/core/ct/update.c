@@ -115,7 +115,7 @@ bool compute_ct_add_unused(Atoll__Lxc__V1__Config *config, const char *volume, s
     for (uint32_t index = 0; index < UNUSED_MAX; index++) {
         if (is_occupied[index])
             continue;
-        Atoll__Lxc__V1__UnusedSlot *slot = pb_lxc_unused_slot_new(arena);
+        auto slot = pb_lxc_unused_slot_new(arena);
         slot->index = index;
         slot->value = pb_lxc_unused_new(arena);
         slot->value->volume = atl_arena_strdup(arena, volume);
@@ -480,7 +480,7 @@ enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct com
         ATL_TRY(remove_setting(doc, update, name, &change, err));
     }
     if (update->set != NULL) {
-        Atoll__Lxc__V1__Config *set = pb_lxc_config_new(doc->arena);
+        auto set = pb_lxc_config_new(doc->arena);
         atl_message_merge(config_table, &set->base, &update->set->base, doc->arena);
         compute_ct_normalize(set, doc->arena);
         compute_ct_fill_macs(set, all_nets(doc), update->random, update->mac_prefix, doc->arena);

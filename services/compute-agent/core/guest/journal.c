@@ -58,7 +58,7 @@ static bool read_old_snapshots(Atoll__Guest__V1__Journal *journal, const char *w
 {
     size_t capacity = 0;
     for (unsigned long count = strtoul(word, NULL, 10); count > 0; count--) {
-        Atoll__Guest__V1__JournalSnapshot *snapshot = pb_guest_journal_snapshot_new(arena);
+        auto snapshot = pb_guest_journal_snapshot_new(arena);
         snapshot->name = strsep(rest, " ");
         snapshot->volume = strsep(rest, " ");
         if (snapshot->volume == NULL)
@@ -110,7 +110,7 @@ static bool read_field(Atoll__Guest__V1__Journal *journal, char letter, char **r
 static Atoll__Guest__V1__Journal *read_words(const struct worded_step *step, char *rest, const char *lock,
                                              struct atl_arena *arena)
 {
-    Atoll__Guest__V1__Journal *journal = pb_guest_journal_new(arena);
+    auto journal = pb_guest_journal_new(arena);
     pb_guest_journal_copy_lock(journal, arena, lock);
     pb_guest_journal_set_name(journal, step->name);
     pb_guest_journal_set_node(journal, "");

@@ -10,7 +10,7 @@ enum { VLAN_MAX = 4094 };
 
 static Atoll__Network__V1__PortsRequest *new_request(uint32_t vmid, char *hostname, struct atl_arena *arena)
 {
-    Atoll__Network__V1__PortsRequest *request = pb_network_ports_request_new(arena);
+    auto request = pb_network_ports_request_new(arena);
     request->vmid = vmid;
     request->hostname = hostname != NULL && strlen(hostname) <= 255 ? hostname : NULL;
     return request;
@@ -22,7 +22,7 @@ static Atoll__Network__V1__Nic *add_nic(Atoll__Network__V1__PortsRequest *reques
 {
     if (only != NULL && strcmp(only, atl_arena_format(arena, "net%" PRIu32, index)) != 0)
         return NULL;
-    Atoll__Network__V1__Nic *nic = pb_network_nic_new(arena);
+    auto nic = pb_network_nic_new(arena);
     nic->index = index;
     nic->has_tag = nic->has_mtu = nic->has_rate = nic->has_link_down = true;
     pb_network_ports_request_add_nic(request, arena, NULL, nic);

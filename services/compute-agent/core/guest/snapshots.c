@@ -158,7 +158,7 @@ static Atoll__Guest__V1__SnapshotSummary *summarize(const struct compute_snapsho
                                                     const struct atl_section *section)
 {
     struct atl_arena *arena = file->arena;
-    Atoll__Guest__V1__SnapshotSummary *row = pb_guest_snapshot_summary_new(arena);
+    auto row = pb_guest_snapshot_summary_new(arena);
     const char *description = compute_snapshots_get(file, section, "description");
     const char *time = compute_snapshots_get(file, section, "snaptime");
     pb_guest_snapshot_summary_copy_name(row, arena, section->name);
@@ -175,7 +175,7 @@ static Atoll__Guest__V1__SnapshotSummary *summarize(const struct compute_snapsho
 Atoll__Guest__V1__ListSnapshotsReply *compute_snapshots_list(const struct compute_snapshots *file,
                                                              bool running, const char *digest)
 {
-    Atoll__Guest__V1__ListSnapshotsReply *reply = pb_guest_list_snapshots_reply_new(file->arena);
+    auto reply = pb_guest_list_snapshots_reply_new(file->arena);
     bool may_have_memory = atl_message_field(file->table, "vmstate") != NULL;
     size_t capacity = 0;
     for (size_t i = 0; i < *file->count; i++) {

@@ -295,7 +295,7 @@ enum atl_code compute_cpu_resolve(const struct compute_catalog *models, const At
     const struct compute_catalog_entry *entry = compute_catalog_find(models, cpu->cputype, err);
     if (entry == NULL)
         return ATL_E_ABSENT;
-    Atoll__Qemu__V1__Cpu *merged = pb_qemu_cpu_new(models->arena);
+    auto merged = pb_qemu_cpu_new(models->arena);
     compute_catalog_fill(models, entry, &atl_msg_qemu_v1_Cpu, &merged->base);
     const char *model_flags = merged->flags;
     atl_message_merge(&atl_msg_qemu_v1_Cpu, &merged->base, &cpu->base, models->arena);

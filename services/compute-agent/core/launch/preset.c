@@ -15,7 +15,7 @@ enum { WORDS = 15 };
 
 Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__PresetsReply *presets = pb_qemu_presets_reply_new(arena);
+    auto presets = pb_qemu_presets_reply_new(arena);
     struct atl_section *sections = NULL;
     size_t count = 0;
     size_t capacity = 0;

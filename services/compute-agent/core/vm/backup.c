@@ -300,7 +300,7 @@ static enum atl_code plan_data(struct planner *planner, struct compute_disk *dis
                         "%s comes from the backup; change it after the restore", disk->name);
     if (data->size_bytes == 0 || (disk->role == COMPUTE_DISK_FIRMWARE && data->size_bytes > FIRMWARE_MAX))
         return atl_fail(err, ATL_E_INVALID, "archive", "%s has an invalid size in the backup", disk->name);
-    Atoll__Qemu__V1__RestoredDisk *restored = pb_qemu_restored_disk_new(planner->arena);
+    auto restored = pb_qemu_restored_disk_new(planner->arena);
     restored->drive = atl_arena_strdup(planner->arena, disk->name);
     restored->device = data->device;
     restored->size_bytes = data->size_bytes;

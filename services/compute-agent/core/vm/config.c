@@ -11,7 +11,7 @@
 
 static Atoll__Qemu__V1__File *file_empty(struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__File *file = pb_qemu_file_new(arena);
+    auto file = pb_qemu_file_new(arena);
     return file;
 }
 
@@ -144,7 +144,7 @@ void compute_setting_clear(Atoll__Qemu__V1__Config *config, const char *name)
 
 Atoll__Qemu__V1__Config *compute_config_next(const struct compute_file *file, struct atl_arena *arena)
 {
-    Atoll__Qemu__V1__Config *next = pb_qemu_config_new(arena);
+    auto next = pb_qemu_config_new(arena);
     atl_message_merge(&atl_msg_qemu_v1_Config, &next->base, &file->main->config->base, arena);
     for (const char *at = file->pending_delete; *at != '\0';) {
         size_t length = strcspn(at, ",; ");

@@ -101,7 +101,7 @@ void compute_fill_defaults(struct compute_file *file, const struct compute_defau
         config->boot = pb_qemu_boot_new(arena);
         config->boot->order = atl_arena_strdup(arena, compute_boot_default(config, arena));
     }
-    Atoll__Qemu__V1__MetaProperty *meta = pb_qemu_meta_property_new(arena);
+    auto meta = pb_qemu_meta_property_new(arena);
     meta->creation_qemu = atl_arena_strdup(arena, defaults->qemu_version);
     pb_qemu_meta_property_set_ctime(meta, defaults->now);
     file->main->state->meta = meta;

@@ -68,7 +68,7 @@ struct compute_drive *compute_drives_and_state(const Atoll__Qemu__V1__Config *co
 {
     struct compute_drive *list = compute_drives(config, arena, ret_count);
     if (config->efidisk0 != NULL) {
-        Atoll__Qemu__V1__Drive *drive = pb_qemu_drive_new(arena);
+        auto drive = pb_qemu_drive_new(arena);
         drive->file = config->efidisk0->file;
         drive->format = config->efidisk0->format;
         drive->import_from = config->efidisk0->import_from;
@@ -77,7 +77,7 @@ struct compute_drive *compute_drives_and_state(const Atoll__Qemu__V1__Config *co
             (struct compute_drive){.bus = COMPUTE_BUSES, .name = "efidisk0", .drive = drive};
     }
     if (config->tpmstate0 != NULL) {
-        Atoll__Qemu__V1__Drive *drive = pb_qemu_drive_new(arena);
+        auto drive = pb_qemu_drive_new(arena);
         drive->file = config->tpmstate0->file;
         drive->format = config->tpmstate0->format;
         drive->import_from = config->tpmstate0->import_from;

@@ -58,7 +58,7 @@ static void choose_efi_type(Atoll__Qemu__V1__Efidisk0 *disk, struct atl_arena *a
 {
     if (disk == NULL || disk->efitype != NULL || disk->import_from != NULL)
         return;
-    Atoll__Qemu__V1__Drive drive = pb_qemu_drive();
+    auto drive = pb_qemu_drive();
     struct compute_new_volume volume;
     drive.file = disk->file;
     if (compute_drive_is_new(&drive, &volume))

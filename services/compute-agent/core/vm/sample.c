@@ -149,8 +149,8 @@ static const char *drive_name(const char *target, struct atl_arena *arena)
     static const uint32_t slots[COMPUTE_BUSES] = {
         [COMPUTE_IDE] = 4, [COMPUTE_SATA] = 6, [COMPUTE_SCSI] = 31, [COMPUTE_VIRTIO] = 16};
     char q35[] = "q35";
-    Atoll__Qemu__V1__Machine machine = pb_qemu_machine();
-    Atoll__Qemu__V1__Config config = pb_qemu_config();
+    auto machine = pb_qemu_machine();
+    auto config = pb_qemu_config();
     machine.type = q35;
     config.machine = atl_text_begins(target, "hd") ? NULL : &machine; /* q35 has no "hd" disks */
     for (enum compute_bus bus = COMPUTE_IDE; bus < COMPUTE_BUSES; bus++) {

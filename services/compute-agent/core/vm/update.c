@@ -192,7 +192,7 @@ static void remove_from_boot_order(Atoll__Qemu__V1__Config *config, const char *
 {
     if (config->boot == NULL || config->boot->order == NULL || !compute_list_has(config->boot->order, name))
         return;
-    Atoll__Qemu__V1__Boot *boot = pb_qemu_boot_new(arena); /* copies share the old one */
+    auto boot = pb_qemu_boot_new(arena); /* copies share the old one */
     boot->order = atl_arena_strdup(arena, compute_list_remove(config->boot->order, name, arena));
     for (char *comma = strchr(boot->order, ','); comma != NULL; comma = strchr(comma, ','))
         *comma = ';';
@@ -337,7 +337,7 @@ static Atoll__Qemu__V1__Config *with_stripped(const struct update *update, const
                                               const Atoll__Qemu__V1__Config *from, strip_fn *strip)
 {
     struct atl_arena *arena = update->file->arena;
-    Atoll__Qemu__V1__Config *copy = pb_qemu_config_new(arena);
+    auto copy = pb_qemu_config_new(arena);
     const char *value = strip(compute_setting_get(from, name, arena), arena);
     atl_message_merge(&atl_msg_qemu_v1_Config, &copy->base, &update->main->base, arena);
     compute_setting_clear(copy, name);
@@ -463,7 +463,7 @@ static bool affects_guest(const struct update *update, const char *name, const c
         return current == NULL || value == NULL ||
                !atl_setting_same(&atl_msg_qemu_v1_Config, name, current, value);
     }
-    Atoll__Qemu__V1__Config trial = pb_qemu_config();
+    auto trial = pb_qemu_config();
     atl_message_merge(&atl_msg_qemu_v1_Config, &trial.base, &update->main->base, &arena);
     compute_setting_clear(&trial, name);
     if (value != NULL && compute_setting_set(&trial, name, value, &arena, NULL) != ATL_OK)

@@ -127,7 +127,7 @@ void compute_capabilities_edit_model(struct atl_request *request, const Protobuf
 
 static Atoll__Hardware__V1__Cpu *build_cpu(const char *name, const char *base, struct atl_arena *arena)
 {
-    Atoll__Hardware__V1__Cpu *cpu = pb_hardware_cpu_new(arena);
+    auto cpu = pb_hardware_cpu_new(arena);
     pb_hardware_cpu_set_name(cpu, name);
     pb_hardware_cpu_set_vendor(cpu, compute_cpu_vendor(base ?: name));
     cpu->custom = base != NULL;
@@ -139,14 +139,14 @@ static void reply_cpus(const struct compute_hardware *hardware, struct atl_reque
     static const char *const levels[] = {"x86-64-v2", "x86-64-v2-AES", "x86-64-v3", "x86-64-v4"};
     struct atl_arena *arena = atl_request_arena(request);
     const struct compute_catalog models = compute_catalog_load(hardware->compute, COMPUTE_CPU_MODELS, arena);
-    Atoll__Hardware__V1__CpusReply reply = pb_hardware_cpus_reply();
+    auto reply = pb_hardware_cpus_reply();
     size_t capacity = 0;
     for (const char **name = compute_qemu_cpus(help, arena); *name != NULL; name++)
         pb_hardware_cpus_reply_add_entry(&reply, arena, &capacity, build_cpu(*name, NULL, arena));
     for (size_t i = 0; i < ATL_COUNT(levels); i++)
         pb_hardware_cpus_reply_add_entry(&reply, arena, &capacity, build_cpu(levels[i], NULL, arena));
     for (size_t i = 0; i < models.count; i++) {
-        Atoll__Hardware__V1__CpuModel model = pb_hardware_cpu_model();
+        auto model = pb_hardware_cpu_model();
         if (!compute_catalog_may_see(hardware->compute, request, COMPUTE_CPU_MODELS, models.entries[i].id))
             continue;
         compute_catalog_fill(&models, &models.entries[i], &atl_msg_hardware_v1_CpuModel, &model.base);
@@ -160,10 +160,10 @@ static void reply_cpus(const struct compute_hardware *hardware, struct atl_reque
 static void reply_flags(const struct compute_hardware *, struct atl_request *request, const char *help)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Hardware__V1__CpuFlagsReply reply = pb_hardware_cpu_flags_reply();
+    auto reply = pb_hardware_cpu_flags_reply();
     size_t capacity = 0;
     for (const char **name = compute_qemu_cpu_flags(help, arena); *name != NULL; name++) {
-        Atoll__Hardware__V1__CpuFlag *flag = pb_hardware_cpu_flag_new(arena);
+        auto flag = pb_hardware_cpu_flag_new(arena);
         pb_hardware_cpu_flag_set_name(flag, *name);
         pb_hardware_cpu_flags_reply_add_entry(&reply, arena, &capacity, flag);
     }
@@ -173,10 +173,10 @@ static void reply_flags(const struct compute_hardware *, struct atl_request *req
 static void reply_machines(const struct compute_hardware *, struct atl_request *request, const char *help)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Hardware__V1__MachinesReply reply = pb_hardware_machines_reply();
+    auto reply = pb_hardware_machines_reply();
     size_t capacity = 0;
     for (const char **name = compute_qemu_machines(help, arena); *name != NULL; name++) {
-        Atoll__Hardware__V1__Machine *machine = pb_hardware_machine_new(arena);
+        auto machine = pb_hardware_machine_new(arena);
         pb_hardware_machine_set_id(machine, *name);
         pb_hardware_machine_set_type(machine, strstr(*name, "q35") != NULL ? "q35" : "i440fx");
         pb_hardware_machine_set_version(machine, strrchr(*name, '-') + 1);
@@ -206,7 +206,7 @@ static void list_machines(struct compute_hardware *hardware, struct atl_request 
 static void get_migration(struct compute_hardware *, struct atl_request *request,
                           const Atoll__Hardware__V1__NodeRequest *)
 {
-    Atoll__Hardware__V1__MigrationReply reply = pb_hardware_migration_reply();
+    auto reply = pb_hardware_migration_reply();
     reply.has_dbus_vmstate = true; /* a live migration always takes the open connections along */
     atl_request_reply(request, &reply.base);
 }

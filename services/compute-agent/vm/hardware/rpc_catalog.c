@@ -126,7 +126,7 @@ struct check_op {
 
 static void add_result(struct check_op *op, const char *id, const char *severity, const char *text)
 {
-    Atoll__Mapping__V1__CheckResult *result = pb_mapping_check_result_new(&op->arena);
+    auto result = pb_mapping_check_result_new(&op->arena);
     pb_mapping_check_result_set_id(result, id);
     result->problem = pb_mapping_problem_new(&op->arena);
     pb_mapping_problem_set_severity(result->problem, severity);
@@ -236,7 +236,7 @@ static void on_remote_check(const struct atl_reply *reply, void *user)
 static Atoll__Mapping__V1__Mapping *build_mapping(const struct compute_catalog *catalog,
                                                   const struct compute_catalog_entry *entry, char *digest)
 {
-    Atoll__Mapping__V1__Mapping *mapping = pb_mapping_mapping_new(catalog->arena);
+    auto mapping = pb_mapping_mapping_new(catalog->arena);
     size_t capacity = 0;
     compute_catalog_fill(catalog, entry, &atl_msg_mapping_v1_Mapping, &mapping->base);
     pb_mapping_mapping_set_id(mapping, entry->id);
@@ -256,7 +256,7 @@ static void list_mappings(struct compute_hardware *hardware, struct atl_request 
     struct atl_arena *arena = atl_request_arena(request);
     const struct compute_catalog catalog =
         compute_catalog_load(hardware->compute, kind_of_request(request), arena);
-    Atoll__Mapping__V1__ListReply *list = pb_mapping_list_reply_new(arena);
+    auto list = pb_mapping_list_reply_new(arena);
     char *digest = digest_of(hardware->compute, catalog.kind, arena);
     size_t capacity = 0;
     for (size_t i = 0; i < catalog.count; i++)
@@ -268,7 +268,7 @@ static void list_mappings(struct compute_hardware *hardware, struct atl_request 
     } else if (strcmp(node, hardware->compute->options.node) == 0 || strcmp(node, "localhost") == 0) {
         begin_check(hardware, request, catalog.kind, list);
     } else {
-        Atoll__Mapping__V1__CheckRequest call = pb_mapping_check_request();
+        auto call = pb_mapping_check_request();
         struct remote_check *check = atl_arena_new(arena, struct remote_check);
         *check = (struct remote_check){request, list};
         pb_mapping_check_request_set_type(&call, compute_catalog_type(catalog.kind)->name);
@@ -283,7 +283,7 @@ static void list_mappings(struct compute_hardware *hardware, struct atl_request 
 static Atoll__Hardware__V1__CpuModel *build_model(const struct compute_catalog *catalog,
                                                   const struct compute_catalog_entry *entry, char *digest)
 {
-    Atoll__Hardware__V1__CpuModel *model = pb_hardware_cpu_model_new(catalog->arena);
+    auto model = pb_hardware_cpu_model_new(catalog->arena);
     compute_catalog_fill(catalog, entry, &atl_msg_hardware_v1_CpuModel, &model->base);
     model->cputype = atl_arena_format(catalog->arena, "custom-%s", entry->id);
     model->digest = digest;
@@ -296,7 +296,7 @@ static void list_models(struct compute_hardware *hardware, struct atl_request *r
 {
     struct atl_arena *arena = atl_request_arena(request);
     const struct compute_catalog catalog = compute_catalog_load(hardware->compute, COMPUTE_CPU_MODELS, arena);
-    Atoll__Hardware__V1__CpuModelsReply list = pb_hardware_cpu_models_reply();
+    auto list = pb_hardware_cpu_models_reply();
     char *digest = digest_of(hardware->compute, catalog.kind, arena);
     size_t capacity = 0;
     for (size_t i = 0; i < catalog.count; i++)

@@ -35,7 +35,7 @@ static void add_pci_details(Atoll__Hardware__V1__PciDevice *device, const char *
 
 static Atoll__Hardware__V1__PciDevice *read_pci(const char *address, struct atl_arena *arena)
 {
-    Atoll__Hardware__V1__PciDevice *device = pb_hardware_pci_device_new(arena);
+    auto device = pb_hardware_pci_device_new(arena);
     pb_hardware_pci_device_set_id(device, address);
     device->pci_class = compute_host_read(COMPUTE_PCI_DEVICES, address, "class", arena);
     device->vendor = compute_host_read(COMPUTE_PCI_DEVICES, address, "vendor", arena);
@@ -52,7 +52,7 @@ void compute_hardware_pci(struct compute_hardware *, struct atl_request *request
     struct atl_arena *arena = atl_request_arena(request);
     const char *hidden = atl_text_lower(atl_arena_strdup(arena, in->pci_class_blacklist ?: "05;06;0b"));
     bool verbose = !in->has_verbose || in->verbose;
-    Atoll__Hardware__V1__PciReply reply = pb_hardware_pci_reply();
+    auto reply = pb_hardware_pci_reply();
     ATL_BUF_AT_EXIT struct atl_buf database = {0};
     size_t capacity = 0;
     if (verbose) /* without the package pci.ids the devices have no names */
@@ -80,7 +80,7 @@ static void add_mdev_types(Atoll__Hardware__V1__MdevReply *reply, const char *ad
         while (at < reply->n_entry && strcmp(reply->entry[at]->type, *name) != 0)
             at++;
         if (at == reply->n_entry) {
-            Atoll__Hardware__V1__MdevType *type = pb_hardware_mdev_type_new(arena);
+            auto type = pb_hardware_mdev_type_new(arena);
             const char *description = compute_host_read(folder, *name, "description", arena);
             pb_hardware_mdev_type_set_type(type, *name);
             pb_hardware_mdev_type_set_description(type, description ?: "");
@@ -96,7 +96,7 @@ enum atl_code compute_hardware_mdev(struct compute_hardware *hardware, struct at
 {
     const char *device = in->device;
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Hardware__V1__MdevReply reply = pb_hardware_mdev_reply();
+    auto reply = pb_hardware_mdev_reply();
     const char *found = NULL;
     if (strchr(device, ':') == NULL) {
         const struct compute_catalog catalog = compute_catalog_load(hardware->compute, COMPUTE_PCI, arena);
@@ -122,7 +122,7 @@ enum atl_code compute_hardware_mdev(struct compute_hardware *hardware, struct at
 /* name: "usb1" for a root hub, or "1-2.3". Returns NULL for an interface. */
 static Atoll__Hardware__V1__UsbDevice *read_usb(const char *name, struct atl_arena *arena)
 {
-    Atoll__Hardware__V1__UsbDevice *device = pb_hardware_usb_device_new(arena);
+    auto device = pb_hardware_usb_device_new(arena);
     const char *class_code = compute_host_read(COMPUTE_USB_DEVICES, name, "bDeviceClass", arena);
     const char *ports = strchr(name, '-');
     device->vendid = compute_host_read(COMPUTE_USB_DEVICES, name, "idVendor", arena);
@@ -148,7 +148,7 @@ void compute_hardware_usb(struct compute_hardware *, struct atl_request *request
                           const Atoll__Hardware__V1__NodeRequest *)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Hardware__V1__UsbReply reply = pb_hardware_usb_reply();
+    auto reply = pb_hardware_usb_reply();
     size_t capacity = 0;
     for (const char **name = compute_host_list(COMPUTE_USB_DEVICES, arena); *name != NULL; name++) {
         Atoll__Hardware__V1__UsbDevice *device = read_usb(*name, arena);

@@ -19,7 +19,7 @@ static void add_note(struct compute_vm_task *worker, Atoll__Guest__V1__Journal *
     const char *text = compute_vm_read_note(worker, name);
     if (text[0] == '\0')
         return;
-    Atoll__Guest__V1__JournalNote *note = pb_guest_journal_note_new(&worker->arena);
+    auto note = pb_guest_journal_note_new(&worker->arena);
     note->name = atl_arena_strdup(&worker->arena, name);
     note->text = atl_arena_strdup(&worker->arena, text);
     pb_guest_journal_add_note(journal, &worker->arena, NULL, note);

@@ -64,7 +64,7 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
             config->net[i]->value->macaddr = NULL; /* the clone gets its own */
 
     const Atoll__Qemu__V1__Config *source = start->file.main->config;
-    Atoll__Qemu__V1__Config inherited = pb_qemu_config();
+    auto inherited = pb_qemu_config();
     inherited.hookscript = config->hookscript != NULL ? source->hookscript : NULL;
     inherited.cicustom = source->cicustom;
     inherited.startup = source->startup;
@@ -265,7 +265,7 @@ static enum atl_code rpc_unlink(struct compute_vm_module *qemu, struct atl_reque
         return atl_fail(err, ATL_E_INVALID, "idlist", "'%s' is not a disk", name);
     }
 
-    Atoll__Qemu__V1__UpdateConfigRequest *update = pb_qemu_update_config_request_new(arena);
+    auto update = pb_qemu_update_config_request_new(arena);
     update->node = in->node;
     update->vmid = in->vmid;
     update->delete_ = in->idlist;

@@ -42,7 +42,7 @@ static void rpc_get_config(struct compute_vm_module *qemu, struct atl_request *r
     const Atoll__Qemu__V1__File *settings = load_settings(qemu, request, in->vmid, in->snapname);
     if (settings == NULL)
         return;
-    Atoll__Qemu__V1__SnapshotConfig reply = pb_qemu_snapshot_config();
+    auto reply = pb_qemu_snapshot_config();
     reply.config = settings->config;
     reply.state = settings->state;
     if (reply.config->cipassword != NULL)
@@ -175,7 +175,7 @@ static void on_volumes(const struct atl_reply *answer, void *user)
         return;
     }
 
-    Atoll__Qemu__V1__FeatureReply reply = pb_qemu_feature_reply();
+    auto reply = pb_qemu_feature_reply();
     bool shared = true;
     reply.has_feature = true;
     for (const struct compute_disk *disk = op->disks; disk->name != NULL; disk++) {
@@ -208,7 +208,7 @@ static void rpc_feature(struct compute_vm_module *qemu, struct atl_request *requ
 
     struct feature_op *op = atl_arena_new(arena, struct feature_op);
     *op = (struct feature_op){qemu, request, in->feature, compute_disks(settings->config, arena)};
-    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    auto list = pb_storage_list_of_guest_request();
     list.vmid = in->vmid;
     (void)atl_bus_call(op->qemu->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
                        &(const struct atl_call_options){.deadline = 10 * ATL_SECOND}, on_volumes, op);

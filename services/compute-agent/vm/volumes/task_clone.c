@@ -242,7 +242,7 @@ static enum atl_code alloc_cloudinit(struct clone_op *op, const struct compute_d
                                      const Atoll__Storage__V1__CopyVolumeRequest *copy,
                                      const char **ret_volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     const bool is_qcow2 = op->request->format != NULL ? strcmp(op->request->format, "qcow2") == 0
                                                       : strstr(disk->volid, "-cloudinit.qcow2") != NULL;
     request.storage = copy->storage;

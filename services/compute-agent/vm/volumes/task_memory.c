@@ -145,7 +145,7 @@ static enum atl_code describe_saved_guest(struct compute_vm_task *worker, const 
 enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char *label,
                                      Atoll__Qemu__V1__File *settings, struct atl_error *err)
 {
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    auto request = pb_storage_alloc_request();
     uint64_t memory_bytes = compute_memory_mib(worker->file.main->config) << 20;
     ATL_BUF_AT_EXIT struct atl_buf header = {0};
     ATL_FREE_AT_EXIT char *xml = NULL;

@@ -30,7 +30,7 @@ static const char *target_of(struct compute_vm_task *worker, const char *drive)
 static enum atl_code prepare_target(struct compute_vm_task *worker, const char *volid, uint32_t owner,
                                     struct compute_volume *volume, struct atl_error *err)
 {
-    Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
+    auto request = pb_storage_path_request();
     pb_storage_path_request_set_volid(&request, volid);
     pb_storage_path_request_set_for_qemu(&request, true);
     if (owner != worker->spec->vmid)
@@ -88,7 +88,7 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
                                       const Atoll__Storage__V1__CopyVolumeRequest *request,
                                       const char **ret_volid, struct atl_error *err)
 {
-    Atoll__Storage__V1__AllocRequest alloc = pb_storage_alloc_request();
+    auto alloc = pb_storage_alloc_request();
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     alloc.storage = request->storage;

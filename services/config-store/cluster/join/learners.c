@@ -44,7 +44,7 @@ static void finish_join(struct join_op *join_op, bool is_in)
     struct atl_error error = {0};
     enum atl_code code = is_in ? config_cluster_conf(cluster, arena, &conf, &error) : ATL_OK;
     if (is_in && code == ATL_OK && record->has_witness_key) {
-        Atoll__Cluster__V1__Witness witness = pb_cluster_witness();
+        auto witness = pb_cluster_witness();
         witness.address = record->link[0];
         witness.key = record->witness_key;
         config_corosync_set_witness(&conf, record->link[0]);

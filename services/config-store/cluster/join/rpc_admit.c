@@ -221,7 +221,7 @@ static void store_joining_record(struct admission *admission, uint64_t member)
     struct atl_arena *arena = admission->arena;
     struct config_op ops[2];
     struct config_txn txn = {.ops = ops};
-    Atoll__Cluster__V1__Joining joining = pb_cluster_joining();
+    auto joining = pb_cluster_joining();
     joining.member = member;
     joining.deadline = atl_clock_wall_seconds() + CONFIG_JOIN_DEADLINE;
     pb_cluster_joining_set_by(&joining, cluster->node_files.node);
@@ -252,7 +252,7 @@ static void store_joining_record(struct admission *admission, uint64_t member)
 
 static void answer_busy(struct admission *admission, const char *why)
 {
-    Atoll__Cluster__V1__AddNodeReply reply = pb_cluster_add_node_reply();
+    auto reply = pb_cluster_add_node_reply();
     reply.busy = atl_arena_strdup(admission->arena, why);
     atl_request_reply(admission->request, &reply.base);
 }

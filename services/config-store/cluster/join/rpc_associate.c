@@ -158,7 +158,7 @@ static void on_admitted(const struct config_store_result *result, void *user)
     struct admit_op *admit_op = user;
     const struct config_tree *tree = config_store_tree(admit_op->cluster->config->store);
     const struct config_file *file = NULL;
-    Atoll__Cluster__V1__AdmitAssociateReply reply = pb_cluster_admit_associate_reply();
+    auto reply = pb_cluster_admit_associate_reply();
     if (result->code != ATL_OK) {
         refuse_admission(admit_op, &result->error);
         return;
@@ -174,8 +174,8 @@ static void store_associate(struct admit_op *admit_op)
 {
     struct atl_arena *arena = admit_op->arena;
     const Atoll__Cluster__V1__AdmitAssociateRequest *params = admit_op->params;
-    Atoll__Store__V1__DirectoryNode record = pb_store_directory_node();
-    Atoll__Store__V1__ServiceKey key = pb_store_service_key();
+    auto record = pb_store_directory_node();
+    auto key = pb_store_service_key();
     Atoll__Store__V1__ServiceKey *keys[] = {&key};
     key.service = atl_arena_strdup(arena, role);
     key.public_key = (ProtobufCBinaryData){.len = sizeof admit_op->key, .data = admit_op->key};
@@ -220,14 +220,14 @@ void config_handle_list_associates(struct config_service *config, struct atl_req
     struct atl_arena *arena = atl_request_arena(request);
     const struct config_tree *tree = config_store_tree(config->store);
     const struct config_file *file = NULL;
-    Atoll__Cluster__V1__ListAssociatesReply reply = pb_cluster_list_associates_reply();
+    auto reply = pb_cluster_list_associates_reply();
     reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__AssociateRow *, ATL_DIRECTORY_NODES);
     for (size_t i = config_tree_seek(tree, ATL_DIRECTORY_PREFIX);
          (file = next_file(tree, i)) != NULL && reply.n_entry < ATL_DIRECTORY_NODES; i++) {
         const Atoll__Store__V1__DirectoryNode *record = read_record(file, arena);
         if (!is_associate(record))
             continue;
-        Atoll__Cluster__V1__AssociateRow *row = pb_cluster_associate_row_new(arena);
+        auto row = pb_cluster_associate_row_new(arena);
         row->name = atl_arena_strdup(arena, file->path + strlen(ATL_DIRECTORY_PREFIX));
         row->address = record->address;
         row->role = record->n_key > 0 ? record->key[0]->service : NULL;

@@ -89,9 +89,9 @@ struct create_op { /* lives as long as the request */
 static void on_token_stored(const struct config_store_result *result, void *user)
 {
     struct create_op *create_op = user;
-    Atoll__Cluster__V1__MakeJoinTokenReply node = pb_cluster_make_join_token_reply();
-    Atoll__Cluster__V1__AddWitnessReply witness = pb_cluster_add_witness_reply();
-    Atoll__Cluster__V1__AddAssociateReply associate = pb_cluster_add_associate_reply();
+    auto node = pb_cluster_make_join_token_reply();
+    auto witness = pb_cluster_add_witness_reply();
+    auto associate = pb_cluster_add_associate_reply();
     const ProtobufCMessage *const replies[] = {[CONFIG_TOKEN_NODE] = &node.base,
                                                [CONFIG_TOKEN_WITNESS] = &witness.base,
                                                [CONFIG_TOKEN_ASSOCIATE] = &associate.base};
@@ -192,7 +192,7 @@ static void store_token(struct create_op *create_op, const struct config_join_to
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
     uint8_t hash[HASH_SIZE];
     hash_secret(token->secret, hash);
-    Atoll__Cluster__V1__JoinToken record = pb_cluster_join_token();
+    auto record = pb_cluster_join_token();
     record.hash = (ProtobufCBinaryData){.data = hash, .len = sizeof hash};
     record.expires = atl_clock_wall_seconds() + create_op->options.lifetime_s;
     char *subject = atl_arena_copy_text(arena, create_op->options.subject);

@@ -123,7 +123,7 @@ const char *config_cluster_secrets(const struct config_cluster *cluster)
 
 static struct config_op rotation_op(const struct config_rotation *rotation, struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__Rotation record = pb_cluster_rotation();
+    auto record = pb_cluster_rotation();
     record.generation = rotation->generation;
     record.phase = rotation->phase;
     record.by = atl_arena_strdup(arena, rotation->by);
@@ -224,7 +224,7 @@ static void on_phase_reported(const struct config_store_result *result, void *us
 static void report_phase(struct config_rotate *rotate, const struct config_rotation *done,
                          struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__Rotated record = pb_cluster_rotated();
+    auto record = pb_cluster_rotated();
     record.generation = done->generation;
     rotate->reported_phase = done->phase;
     record.phase = done->phase;

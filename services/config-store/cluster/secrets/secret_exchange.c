@@ -86,7 +86,7 @@ static enum atl_code handle_get_secrets(struct config_service *config, struct at
                                         struct atl_error *err)
 {
     struct get_op get_op = {.cluster = config->cluster, .arena = atl_request_arena(request), .params = in};
-    Atoll__Cluster__V1__GetSecretsReply reply = pb_cluster_get_secrets_reply();
+    auto reply = pb_cluster_get_secrets_reply();
     ATL_TRY(find_caller(&get_op, atl_request_principal(request)->node, err));
     ATL_TRY(choose_generation(&get_op, &reply.generation, err));
     bool has_them = get_op.params->has_have && get_op.params->have == reply.generation;
@@ -133,7 +133,7 @@ enum atl_code config_request_secrets(struct config_secrets_call *secrets_call, s
                                      const struct config_secrets_query *query, struct atl_error *err)
 {
     struct atl_buf csr ATL_BUF_AT_EXIT = {0};
-    Atoll__Cluster__V1__GetSecretsRequest request = pb_cluster_get_secrets_request();
+    auto request = pb_cluster_get_secrets_request();
     atl_assert(secrets_call->call == NULL);
     ATL_TRY(config_pki_request(&cluster->node_files, &csr, err));
     request.csr = csr.data;

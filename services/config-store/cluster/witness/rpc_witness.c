@@ -120,7 +120,7 @@ static void on_phase_reported(const struct config_store_result *result, void *)
 
 static void report_phase(struct sync_op *sync_op, const struct config_rotation *now)
 {
-    Atoll__Cluster__V1__Rotated record = pb_cluster_rotated();
+    auto record = pb_cluster_rotated();
     record.generation = now->generation;
     record.phase = now->phase;
     struct config_op op =

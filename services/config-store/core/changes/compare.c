@@ -113,7 +113,7 @@ static Atoll__Changes__V1__Difference *difference_of(const char *key, const stru
     if (atl_text_is(before, after) && !value->has_moved)
         return NULL;
 
-    Atoll__Changes__V1__Difference *difference = pb_changes_difference_new(arena);
+    auto difference = pb_changes_difference_new(arena);
     difference->key = atl_arena_strndup(arena, key, strnlen(key, KEY_BYTES_MAX));
     pb_changes_difference_set_before(difference, before);
     pb_changes_difference_set_after(difference, after);
@@ -166,7 +166,7 @@ static void add_entry_of(struct config_entries *entries, const struct config_she
 {
     static const char *const actions[] = {"create", "change", "delete"};
     struct atl_arena *arena = sheet->arena;
-    Atoll__Changes__V1__Entry *entry = pb_changes_entry_new(arena);
+    auto entry = pb_changes_entry_new(arena);
     add_differences(entry, sheet);
     if (entry->n_difference == 0 && edge_of(sheet) == 0 && sheet->lost_volumes.count == 0)
         return;
@@ -182,7 +182,7 @@ static void add_entry_of(struct config_entries *entries, const struct config_she
     pb_changes_entry_set_node(entry, commit->author.node);
     pb_changes_entry_set_task(entry, commit->author.task);
 
-    Atoll__Changes__V1__Stored *stored = pb_changes_stored_new(arena);
+    auto stored = pb_changes_stored_new(arena);
     stored->entry = entry;
     pb_changes_stored_set_vnet(stored, sheet->vnet);
     pb_changes_stored_set_lost_volume(stored, sheet->lost_volumes.items, sheet->lost_volumes.count);

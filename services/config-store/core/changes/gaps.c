@@ -55,7 +55,7 @@ static bool belong_together(const Atoll__Changes__V1__Gap *gap, const Atoll__Cha
 void config_gaps_add(struct config_gaps *gaps, struct config_record_mark from, struct config_record_mark to,
                      const struct config_tree *tree, struct atl_arena *arena)
 {
-    Atoll__Changes__V1__Gap *gap = pb_changes_gap_new(arena);
+    auto gap = pb_changes_gap_new(arena);
     gap->from = atl_revision_new_message(arena, from.revision);
     gap->to = atl_revision_new_message(arena, to.revision);
     gap->since = from.time;
@@ -183,7 +183,7 @@ bool config_gaps_follow(const struct config_gaps *gaps, const char *object, stru
 
 Atoll__Changes__V1__Entry *config_gap_entry(const Atoll__Changes__V1__Gap *gap, struct atl_arena *arena)
 {
-    Atoll__Changes__V1__Entry *entry = pb_changes_entry_new(arena);
+    auto entry = pb_changes_entry_new(arena);
     entry->id = config_change_id_to_text(
         (struct config_change_id){atl_revision_from_message(gap->to), CONFIG_CHANGE_GAP}, arena);
     entry->time = gap->until;

@@ -258,7 +258,7 @@ static void scan_pools(struct config_tracker *tracker, const struct atl_acl *acl
 {
     for (size_t i = 0; i < acl->pool_count; i++) {
         ATL_FREE_AT_EXIT char *path = atl_format("/pool/%s", acl->pools[i].id);
-        Atoll__Cluster__V1__ResourcesRow row = pb_cluster_resources_row();
+        auto row = pb_cluster_resources_row();
         pb_cluster_resources_row_set_id(&row, path);
         pb_cluster_resources_row_set_type(&row, "pool");
         pb_cluster_resources_row_set_pool(&row, acl->pools[i].id);
@@ -361,7 +361,7 @@ static void observe_ha_record(struct config_tracker *tracker, const char *sid, c
         remove_row(tracker, CONFIG_TOPIC_HA, sid);
         return;
     }
-    Atoll__Events__V1__HaRow row = pb_events_ha_row();
+    auto row = pb_events_ha_row();
     pb_events_ha_row_set_id(&row, sid);
     pb_events_ha_row_set_state(&row, atl_ha_shown_state(record));
     pb_events_ha_row_set_vmid(&row, vmid);
@@ -379,7 +379,7 @@ static void publish_file(struct config_tracker *tracker, const char *path, const
     struct config_entry_scope scope = {.topic = CONFIG_TOPIC_CONFIG,
                                        .acl_path = "/",
                                        .any = atl_priv_from_text(is_private ? "Sys.Modify" : "Sys.Audit")};
-    Atoll__Events__V1__FileRow row = pb_events_file_row();
+    auto row = pb_events_file_row();
     char acl_path[32];
     pb_events_file_row_set_id(&row, path);
     if (file != NULL)

@@ -171,7 +171,7 @@ static int64_t in_unit(int64_t amount, size_t resource)
 Atoll__Pool__V1__PoolUsage *config_pool_usage(const struct config_pools *pools, const char *pool)
 {
     int64_t totals[CONFIG_RESOURCES] = {0};
-    Atoll__Pool__V1__PoolUsage *usage = pb_pool_pool_usage_new(pools->limits.arena);
+    auto usage = pb_pool_pool_usage_new(pools->limits.arena);
     sum_pool(pools, pool, totals);
     pb_pool_pool_usage_set_used_guests(usage, totals[CONFIG_GUESTS]);
     pb_pool_pool_usage_set_used_cores(usage, totals[CONFIG_CORES]);

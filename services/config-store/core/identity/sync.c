@@ -124,7 +124,7 @@ static void report_change(struct run *run, uint32_t *count, const char *action, 
 {
     if (++*count > CHANGES_SHOWN)
         return;
-    Atoll__Access__V1__SyncChange *change = pb_access_sync_change_new(run->arena);
+    auto change = pb_access_sync_change_new(run->arena);
     pb_access_sync_change_set_action(change, action);
     pb_access_sync_change_set_type(change, type);
     pb_access_sync_change_set_id(change, id);
@@ -460,7 +460,7 @@ static bool has_valid_user(const struct run *run)
 
 Atoll__Access__V1__SyncReport *config_sync_apply(const struct config_sync *sync, struct atl_acl *acl)
 {
-    Atoll__Access__V1__SyncReport *report = pb_access_sync_report_new(acl->arena);
+    auto report = pb_access_sync_report_new(acl->arena);
     struct run run = {
         .sync = sync, .realm = sync->realm->realm, .acl = acl, .arena = acl->arena, .report = report};
     pb_access_sync_report_set_users(report, (uint32_t)sync->listing->n_user);

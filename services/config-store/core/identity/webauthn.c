@@ -162,7 +162,7 @@ enum atl_code config_webauthn_read(const struct config_ceremony *ceremony, const
     struct atl_arena *arena = ceremony->arena;
     json_object *root ATL_JSON_AT_EXIT = atl_json_parse(answer, strlen(answer));
     json_object *response = atl_json_get(root, "response");
-    Atoll__Access__V1__KeyProof *proof = pb_access_key_proof_new(arena);
+    auto proof = pb_access_key_proof_new(arena);
     proof->relying_party = atl_arena_strdup(arena, ceremony->relying_party);
     proof->client_data = atl_json_trimmed(response, "clientDataJSON", arena);
     proof->attestation = atl_json_trimmed(response, "attestationObject", arena);

@@ -73,7 +73,7 @@ static uint32_t count_lines(const struct config_holds *holds, const char *start)
 
 Atoll__Import__V1__Status config_holds_count(const struct config_holds *holds)
 {
-    Atoll__Import__V1__Status status = pb_import_status();
+    auto status = pb_import_status();
     status.waiting = holds->values.count > 0;
     status.guests = count_lines(holds, "guest ");
     status.storages = count_lines(holds, "storage.cfg ");

@@ -13,7 +13,7 @@ enum { PRIORITY_ERROR = 3, PRIORITY_WARNING = 4, PRIORITY_INFO = 6 };
 static Atoll__Metrics__V1__LogRow *new_entry(const struct config_task_row *task, bool end,
                                              struct atl_arena *arena)
 {
-    Atoll__Metrics__V1__LogRow *row = pb_metrics_log_row_new(arena);
+    auto row = pb_metrics_log_row_new(arena);
     const char *status = task->row.status ?: "unknown";
     int64_t priority = PRIORITY_INFO;
     const enum atl_outcome outcome = task->row.warned ? ATL_OUTCOME_WARNINGS : atl_outcome_from_text(status);
@@ -46,7 +46,7 @@ Atoll__Metrics__V1__GetLogReply *config_cluster_log_build(const struct config_st
                                                           const char *owner, size_t max,
                                                           struct atl_arena *arena)
 {
-    Atoll__Metrics__V1__GetLogReply *reply = pb_metrics_get_log_reply_new(arena);
+    auto reply = pb_metrics_get_log_reply_new(arena);
     size_t count = 0;
     struct config_task_row *const *tasks = config_status_tasks(status, &count);
     reply->entry = atl_arena_array(arena, Atoll__Metrics__V1__LogRow *, 2 * count + 1);

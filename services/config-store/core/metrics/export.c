@@ -102,7 +102,7 @@ static void add_rows(struct export_op *op, enum config_kind kind, const char *id
         const struct config_metric *metric = &config_kinds[kind].metrics[i];
         if (metric->exported == NULL || !config_value_known(value[metric->figure]))
             continue;
-        Atoll__Metrics__V1__ExportRow *row = pb_metrics_export_row_new(op->arena);
+        auto row = pb_metrics_export_row_new(op->arena);
         pb_metrics_export_row_set_id(row, id);
         pb_metrics_export_row_set_metric(row, metric->exported);
         pb_metrics_export_row_set_timestamp(row, time);

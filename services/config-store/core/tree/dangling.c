@@ -101,7 +101,7 @@ static void check_file(struct search *search, const struct atl_linked_file *file
         if (use->to.mark->is_unchecked || exists(search, file, &use->to))
             continue;
 
-        Atoll__Cluster__V1__DanglingReference *entry = pb_cluster_dangling_reference_new(arena);
+        auto entry = pb_cluster_dangling_reference_new(arena);
         pb_cluster_dangling_reference_set_file(entry, file->path);
         pb_cluster_dangling_reference_set_user(entry, use->by->title);
         entry->key = atl_arena_format(arena, "%s%s", use->to.setting, use->by->place ?: "");

@@ -17,13 +17,13 @@ Atoll__Cluster__V1__Datacenter *config_datacenter_read(const char *text, size_t 
     size_t count = 0;
     if (atl_guest_decode(table, text, size, arena, &sections, &count, NULL) == ATL_OK)
         return (Atoll__Cluster__V1__Datacenter *)sections->message;
-    Atoll__Cluster__V1__Datacenter *none = pb_cluster_datacenter_new(arena);
+    auto none = pb_cluster_datacenter_new(arena);
     return none;
 }
 
 void config_datacenter_reduce(Atoll__Cluster__V1__Datacenter *options)
 {
-    Atoll__Cluster__V1__Datacenter seen = pb_cluster_datacenter();
+    auto seen = pb_cluster_datacenter();
     seen.console = options->console;
     seen.consent_text = options->consent_text;
     seen.tag_style = options->tag_style;
@@ -94,7 +94,7 @@ static char *object_of_text(const char *value, const char *default_key, struct a
 Atoll__Cluster__V1__OptionObjects *config_datacenter_objects(const Atoll__Cluster__V1__Datacenter *options,
                                                              struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__OptionObjects *objects = pb_cluster_option_objects_new(arena);
+    auto objects = pb_cluster_option_objects_new(arena);
     objects->crs = object_of(atl_message_field(table, "crs")->sub, options->crs, arena);
     objects->ha = object_of(atl_message_field(table, "ha")->sub, options->ha, arena);
     objects->migration = object_of(&atl_msg_cluster_v1_MigrationOptions, options->migration, arena);

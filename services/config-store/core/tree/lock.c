@@ -37,7 +37,7 @@ static const Atoll__Store__V1__LockState *read_lock(const struct config_tree *tr
 static struct config_op write_lock(const char *path, const char *owner, int64_t expires_ms,
                                    struct atl_arena *arena)
 {
-    Atoll__Store__V1__LockState state = pb_store_lock_state();
+    auto state = pb_store_lock_state();
     state.owner = atl_arena_strdup(arena, owner);
     state.expires_ms = expires_ms;
     size_t size = atoll__store__v1__lock_state__get_packed_size(&state);

@@ -52,7 +52,7 @@ static char *cut_excerpt(const char *notes, size_t hit, struct atl_arena *arena)
 static Atoll__Cluster__V1__NotesRow *describe_hit(const struct config_guest_row *guest, const char *word,
                                                   struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__NotesRow *row = pb_cluster_notes_row_new(arena);
+    auto row = pb_cluster_notes_row_new(arena);
     row->vmid = guest->vmid;
     row->id = guest->row.id;
     row->name = guest->row.name;
@@ -66,7 +66,7 @@ Atoll__Cluster__V1__SearchNotesReply *config_notes_search(const struct config_st
                                                           struct atl_subject *subject, const char *search,
                                                           size_t limit, struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__SearchNotesReply *reply = pb_cluster_search_notes_reply_new(arena);
+    auto reply = pb_cluster_search_notes_reply_new(arena);
     const char *const *words = split_words(search, arena);
     const atl_privs audit = atl_priv_from_text("VM.Audit");
     size_t count = 0;

@@ -9,7 +9,7 @@ Atoll__Cluster__V1__WarningList *config_warnings_collect(const struct config_tre
                                                          const struct config_status *status,
                                                          struct atl_arena *arena)
 {
-    Atoll__Cluster__V1__WarningList *all = pb_cluster_warning_list_new(arena);
+    auto all = pb_cluster_warning_list_new(arena);
     size_t capacity = 0;
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(status, &count);

@@ -167,7 +167,7 @@ static void on_user(struct config_ldap *ldap, LDAPMessage *entry, void *user)
     struct lister *lister = user;
     if (is_unwanted_computer(ldap, entry))
         return;
-    Atoll__Access__V1__ListedUser *listed = pb_access_listed_user_new(lister->arena);
+    auto listed = pb_access_listed_user_new(lister->arena);
     char *dn = ldap_get_dn(ldap->handle, entry);
     pb_access_listed_user_set_name(listed, name_of(ldap, entry, dn, lister->attributes[NAME]));
     pb_access_listed_user_set_email(listed, first_value(ldap, entry, lister->attributes[EMAIL]));
@@ -226,7 +226,7 @@ static const char *read_dn(struct config_ldap *ldap, LDAPMessage *entry)
 static void on_nested_group(struct config_ldap *ldap, LDAPMessage *entry, void *user)
 {
     struct lister *lister = user;
-    Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(lister->arena);
+    auto group = pb_access_listed_group_new(lister->arena);
     const char *dn = normalise_dn(read_dn(ldap, entry), lister->arena);
     read_members(ldap, entry, lister, dn, group);
     config_nesting_add_group(&lister->nesting, dn, group);
@@ -238,7 +238,7 @@ static void on_nested_group(struct config_ldap *ldap, LDAPMessage *entry, void *
 static void on_group(struct config_ldap *ldap, LDAPMessage *entry, void *user)
 {
     struct lister *lister = user;
-    Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(lister->arena);
+    auto group = pb_access_listed_group_new(lister->arena);
     const char *dn = read_dn(ldap, entry);
     pb_access_listed_group_set_name(group, name_of(ldap, entry, dn, ldap->job->server->group_name_attr));
     if (ldap->job->server->nested_groups)

@@ -90,7 +90,7 @@ static bool read_credential(const struct config_auth_job *job, struct atl_bytes 
                    (fido_cred_flags(credential) & USER_PRESENT) != 0 && fido_cred_id_len(credential) > 0 &&
                    fido_cred_id_len(credential) <= CREDENTIAL_BYTES_MAX;
     if (is_read) {
-        Atoll__Access__V1__KeyProof *key = pb_access_key_proof_new(job->arena);
+        auto key = pb_access_key_proof_new(job->arena);
         key->credential =
             config_base64url(fido_cred_id_ptr(credential), fido_cred_id_len(credential), job->arena);
         key->public_key =

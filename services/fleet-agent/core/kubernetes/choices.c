@@ -56,7 +56,7 @@ Atoll__Kubernetes__V1__VersionList *fleet_kube_merge_versions(
     const Atoll__Kubernetes__V1__VersionList *built_in, const Atoll__Kubernetes__V1__VersionList *own,
     const char *today, struct atl_arena *arena)
 {
-    Atoll__Kubernetes__V1__VersionList *list = pb_kubernetes_version_list_new(arena);
+    auto list = pb_kubernetes_version_list_new(arena);
     for (long minor = MINOR_MAX; minor > 0; minor--) {
         Atoll__Kubernetes__V1__Version *added = find_newest_patch(own, minor);
         Atoll__Kubernetes__V1__Version *release = added ?: find_newest_patch(built_in, minor);

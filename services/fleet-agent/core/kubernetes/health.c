@@ -43,10 +43,10 @@ Atoll__Kubernetes__V1__Health *fleet_kube_read_health(const char *report,
                                                       const Atoll__Kubernetes__V1__Health *before,
                                                       struct atl_arena *arena)
 {
-    Atoll__Kubernetes__V1__Health *health = pb_kubernetes_health_new(arena);
+    auto health = pb_kubernetes_health_new(arena);
     size_t capacity = 0;
     for (size_t i = 0; i < census->count; i++) {
-        Atoll__Kubernetes__V1__NodeHealth *node = pb_kubernetes_node_health_new(arena);
+        auto node = pb_kubernetes_node_health_new(arena);
         const Atoll__Kubernetes__V1__NodeHealth *old =
             ATL_FIND_POINTER(before->nodes, before->n_nodes, name, census->nodes[i].name);
         if (old != NULL && old->joined == census->nodes[i].joined)

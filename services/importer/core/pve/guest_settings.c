@@ -200,7 +200,7 @@ static void adapt_setting(const struct setting *at)
 static const Atoll__Qemu__V1__File *read_hardware(const struct config_entry *section, struct atl_arena *arena)
 {
     static const char *const keys[] = {"arch", "hardware-version", "machine", "meta", "ostype"};
-    Atoll__Qemu__V1__File *file = pb_qemu_file_new(arena);
+    auto file = pb_qemu_file_new(arena);
     file->config = pb_qemu_config_new(arena);
     file->state = pb_qemu_state_new(arena);
     for (size_t i = 0; i < ATL_COUNT(keys); i++) {

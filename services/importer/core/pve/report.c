@@ -36,7 +36,7 @@ void importer_note(struct importer_import *import, enum importer_level level, ui
         level = IMPORTER_ERROR;
     }
 
-    Atoll__Import__V1__Entry *entry = pb_import_entry_new(import->arena);
+    auto entry = pb_import_entry_new(import->arena);
     pb_import_entry_set_level(entry, level_names[level]);
     pb_import_entry_set_part(entry, import->part);
     pb_import_entry_set_file(entry, import->path);
@@ -88,7 +88,7 @@ static void count_entry(Atoll__Import__V1__Report *report, const Atoll__Import__
         return;
     }
 
-    Atoll__Import__V1__Count *count = pb_import_count_new(arena);
+    auto count = pb_import_count_new(arena);
     count->level = entry->level;
     count->part = entry->part;
     count->count = 1;
@@ -108,7 +108,7 @@ static Atoll__Import__V1__Pair **list_pairs(const struct atl_map *names, struct 
 
 Atoll__Import__V1__Report *importer_report(const struct importer_import *import, const char *upid)
 {
-    Atoll__Import__V1__Report *report = pb_import_report_new(import->arena);
+    auto report = pb_import_report_new(import->arena);
     size_t capacity = 0;
     pb_import_report_set_upid(report, upid);
     report->dry_run = import->in.request->dry_run;

@@ -24,7 +24,7 @@ static bool is_totp_uri(const char *uri)
 static Atoll__Access__V1__StoredFactor *new_factor(const char *type, json_object *item, size_t index,
                                                    struct atl_arena *arena)
 {
-    Atoll__Access__V1__StoredFactor *factor = pb_access_stored_factor_new(arena);
+    auto factor = pb_access_stored_factor_new(arena);
     factor->info = pb_access_factor_new(arena);
     factor->info->id = strcmp(type, "recovery") == 0
                            ? atl_arena_strdup(arena, type)

@@ -46,7 +46,7 @@ ATL_PRINTF(2, 3) static void add_problem(struct planner *planner, const char *fo
 static Atoll__Cluster__V1__ProofStep *add_step(struct planner *planner, const char *area, const char *node,
                                                const char *text)
 {
-    Atoll__Cluster__V1__ProofStep *step = pb_cluster_proof_step_new(planner->arena);
+    auto step = pb_cluster_proof_step_new(planner->arena);
     pb_cluster_proof_step_set_area(step, area);
     pb_cluster_proof_step_set_node(step, node);
     pb_cluster_proof_step_set_text(step, text);
@@ -56,7 +56,7 @@ static Atoll__Cluster__V1__ProofStep *add_step(struct planner *planner, const ch
 
 static void skip_step(struct planner *planner, Atoll__Cluster__V1__ProofStep *step, const char *finding)
 {
-    Atoll__Cluster__V1__ProofCheck check = pb_cluster_proof_check();
+    auto check = pb_cluster_proof_check();
     pb_cluster_proof_check_set_finding(&check, finding);
     pb_cluster_proof_step_set_finding(step, finding);
     step->text = atl_arena_format(planner->arena, "Leaves out %s%s. %s",

@@ -190,7 +190,7 @@ static enum atl_code load_target(const struct sdn_call *call, const Atoll__Netwo
 {
     if (request->uplink == NULL)
         return sdn_stage_load(call, live, ret_config, err);
-    Atoll__Network__V1__UplinkPlan plan = pb_network_uplink_plan();
+    auto plan = pb_network_uplink_plan();
     plan.bridge = request->uplink->bridge;
     plan.uplink = request->uplink->uplink;
     return sdn_stage_uplink(call, live, &plan, ret_config, err);

@@ -83,7 +83,7 @@ enum atl_code sdn_host_file_remove(const char *path, struct atl_error *err)
 /* In the file, `remaining` holds the deadline. */
 void sdn_status_write(const struct sdn_call *call, const char *state, const char *reason, atl_ns deadline)
 {
-    Atoll__Network__V1__ChangeStatus status = pb_network_change_status();
+    auto status = pb_network_change_status();
     struct atl_error err = {0};
     pb_network_change_status_set_state(&status, state);
     pb_network_change_status_set_reason(&status, reason);

@@ -192,7 +192,7 @@ enum atl_code sdn_verb_show_uplink(struct sdn_call *call, const ProtobufCMessage
                                    struct atl_error *err)
 {
     const Atoll__Network__V1__UplinkRequest *request = (const void *)input;
-    Atoll__Network__V1__UplinkPlan *plan = pb_network_uplink_plan_new(call->arena);
+    auto plan = pb_network_uplink_plan_new(call->arena);
     struct sdn_host_config *live = NULL;
     struct sdn_host_config *after = NULL;
     struct atl_error problem = {0};

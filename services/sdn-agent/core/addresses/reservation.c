@@ -102,7 +102,7 @@ static const char *if_given(const char *text)
 const char *sdn_reservation_to_text(const struct sdn_reservation *reservation, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    Atoll__Sdn__V1__Reservation file = pb_sdn_reservation();
+    auto file = pb_sdn_reservation();
     pb_sdn_reservation_set_vnet(&file, reservation->vnet);
     pb_sdn_reservation_set_prefix(&file, reservation->address.prefix);
     pb_sdn_reservation_set_ipam(&file, reservation->ipam);

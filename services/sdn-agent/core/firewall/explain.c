@@ -166,7 +166,7 @@ static void add_step(struct way *way, const char *place, const char *why_open,
 {
     if (has_ended(way))
         return;
-    Atoll__Firewall__V1__Step *step = pb_firewall_step_new(way->arena);
+    auto step = pb_firewall_step_new(way->arena);
     pb_firewall_explanation_add_steps(way->answer, way->arena, NULL, step);
     pb_firewall_step_set_place(step, place);
     pb_firewall_step_set_verdict(step, "ACCEPT");

@@ -70,7 +70,7 @@ static void add_sessions(struct sdn_compiler *compiler, const Atoll__Sdn__V1__Co
     const struct sdn_tunnel tunnel = sdn_compile_tunnel(compiler, settings->peers, settings->fabric, true);
     if (tunnel.fault != NULL && strcmp(controller->type, "evpn") == 0)
         return; /* its zones report the fault */
-    Atoll__Sdn__V1__Sessions *sessions = pb_sdn_sessions_new(compiler->arena);
+    auto sessions = pb_sdn_sessions_new(compiler->arena);
     size_t capacity = 0;
     sessions->controller = controller->id;
     if (tunnel.local.text[0] != '\0')
@@ -116,7 +116,7 @@ void sdn_compile_routing(struct sdn_compiler *compiler)
 {
     const struct sdn_config *config = compiler->config;
     const char *node = compiler->facts->node;
-    Atoll__Sdn__V1__Routing *routing = pb_sdn_routing_new(compiler->arena);
+    auto routing = pb_sdn_routing_new(compiler->arena);
     bool is_needed = false;
     pb_sdn_routing_set_node(routing, node);
     compiler->wanted.routing = routing;

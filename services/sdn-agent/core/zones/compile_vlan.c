@@ -82,7 +82,7 @@ static void add_switch_uplink(struct sdn_compiler *compiler, const struct sdn_de
                               const char *name, uint32_t tag, const char *outer_protocol)
 {
     const struct sdn_device *link = sdn_network_device(compiler->facts->kernel, name);
-    Atoll__Sdn__V1__SwitchUplink *port = pb_sdn_switch_uplink_new(compiler->arena);
+    auto port = pb_sdn_switch_uplink_new(compiler->arena);
     pb_sdn_switch_uplink_set_name(port, name);
     pb_sdn_switch_uplink_copy_bridge(port, compiler->arena, bridge->name);
     port->tag = tag;

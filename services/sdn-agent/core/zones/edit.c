@@ -197,7 +197,7 @@ enum atl_code sdn_config_edit_prefix(struct sdn_config *config, const struct sdn
                                      struct atl_arena *arena, struct atl_error *err)
 {
     /* The list itself gets an update without settings, which finds it and checks the digest. */
-    Atoll__Sdn__V1__UpdatePrefixListRequest update = pb_sdn_update_prefix_list_request();
+    auto update = pb_sdn_update_prefix_list_request();
     pb_sdn_update_prefix_list_request_set_id(&update, edit->list);
     pb_sdn_update_prefix_list_request_set_digest(&update, edit->digest);
     struct atl_change change = {

@@ -35,7 +35,7 @@ void sdn_frr_read_zone_routes(const char *json, struct atl_arena *arena, Atoll__
         route = route ?: atl_json_at(routes, 0);
         if (route == NULL || atl_text_begins(prefix, "fe80:"))
             continue;
-        Atoll__Sdn__V1__ZoneRoute *row = pb_sdn_zone_route_new(arena);
+        auto row = pb_sdn_zone_route_new(arena);
         row->ip = atl_arena_strdup(arena, prefix);
         row->protocol = copy_text(route, "protocol", "protocol", arena);
         row->metric = (uint32_t)atl_json_number(route, "metric");
@@ -60,7 +60,7 @@ void sdn_frr_read_hosts(const char *json, const char *local, struct atl_arena *a
         if (atl_json_text(host, "mac")[0] == '\0')
             continue;
         const char *remote = atl_json_text(host, "remoteVtep");
-        Atoll__Sdn__V1__VnetHost *row = pb_sdn_vnet_host_new(arena);
+        auto row = pb_sdn_vnet_host_new(arena);
         row->ip = atl_arena_strdup(arena, address);
         row->mac = copy_text(host, "mac", "mac", arena);
         row->nexthop = atl_arena_strdup(arena, remote[0] != '\0' ? remote : local);
@@ -78,7 +78,7 @@ static void read_ospf_neighbors(json_object *neighbors, const Atoll__Sdn__V1__Me
         for (size_t i = 0; (link = atl_json_at(links, i)) != NULL; i++) {
             if (!has_interface(member, atl_json_text(link, "ifaceName")))
                 continue;
-            Atoll__Sdn__V1__Neighbor *row = pb_sdn_neighbor_new(arena);
+            auto row = pb_sdn_neighbor_new(arena);
             row->neighbor = atl_arena_strdup(arena, id);
             row->status = copy_text(link, "nbrState", "state", arena);
             row->uptime = copy_text(link, "upTime", "upTime", arena);
@@ -96,7 +96,7 @@ static void read_circuits(json_object *area, const Atoll__Sdn__V1__MemberSetting
         json_object *link = atl_json_member(circuit, "interface", json_type_object);
         if (!has_interface(member, atl_json_text(link, "name")))
             continue;
-        Atoll__Sdn__V1__Neighbor *row = pb_sdn_neighbor_new(arena);
+        auto row = pb_sdn_neighbor_new(arena);
         row->neighbor = copy_text(circuit, "adj", "adj", arena);
         row->status = copy_text(link, "state", "state", arena);
         row->uptime = copy_text(link, "last-ago", "last-ago", arena);
@@ -125,7 +125,7 @@ void sdn_frr_read_fabric_routes(const char *json, const Atoll__Sdn__V1__MemberSe
         return;
     json_object_object_foreach(table, prefix, routes)
     {
-        Atoll__Sdn__V1__FabricRoute *row = pb_sdn_fabric_route_new(arena);
+        auto row = pb_sdn_fabric_route_new(arena);
         json_object *hop = NULL;
         row->route = atl_arena_strdup(arena, prefix);
         for (size_t i = 0; (hop = atl_json_item(atl_json_at(routes, 0), "nexthops", i)) != NULL; i++)

@@ -49,7 +49,7 @@ static void add_bridge(Atoll__Sdn__V1__ProbeRequest *request, size_t *capacity, 
             return;
     if (request->n_bridges == SDN_PROBE_BRIDGES_MAX || tag > VLAN_MAX)
         return;
-    Atoll__Sdn__V1__ProbeBridge *bridge = pb_sdn_probe_bridge_new(arena);
+    auto bridge = pb_sdn_probe_bridge_new(arena);
     pb_sdn_probe_bridge_copy_name(bridge, arena, name);
     bridge->tag = tag;
     pb_sdn_probe_request_add_bridges(request, arena, capacity, bridge);
@@ -220,7 +220,7 @@ static void report_bridge(const struct sdn_probe *probe, size_t at, struct atl_a
     for (size_t i = 0; i < request->n_nodes; i++) {
         if (is_absent ? i != probe->own : i == probe->own || (bridge->heard[i] & LARGE) != 0)
             continue;
-        Atoll__Sdn__V1__Finding *finding = pb_sdn_finding_new(arena);
+        auto finding = pb_sdn_finding_new(arena);
         finding->bridge = request->bridges[at]->name;
         finding->has_tag = request->bridges[at]->tag != 0;
         finding->tag = request->bridges[at]->tag;
@@ -245,7 +245,7 @@ void sdn_probe_report(const struct sdn_probe *probe, struct atl_arena *arena,
         for (size_t k = 0; k < probe->request->n_nodes && vnet->link != 0; k++) {
             if (k == probe->own || !sdn_zone_has_node(vnet->zone, nodes[k]) || (vnet->heard[k] & LARGE) != 0)
                 continue;
-            Atoll__Sdn__V1__Finding *finding = pb_sdn_finding_new(arena);
+            auto finding = pb_sdn_finding_new(arena);
             finding->vnet = vnet->vnet->id;
             finding->tag = vlan_of(vnet);
             finding->has_tag = finding->tag != 0;

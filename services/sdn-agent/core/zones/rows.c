@@ -117,7 +117,7 @@ static void add_ranges(Atoll__Sdn__V1__SubnetRow *row, const Atoll__Sdn__V1__Sub
 {
     size_t capacity = 0;
     for (size_t i = 0; i < subnet->settings->n_dhcp_range; i++) {
-        Atoll__Sdn__V1__RangeRow *range = pb_sdn_range_row_new(arena);
+        auto range = pb_sdn_range_row_new(arena);
         range->start_address = subnet->settings->dhcp_range[i]->start_address;
         range->end_address = subnet->settings->dhcp_range[i]->end_address;
         pb_sdn_subnet_row_add_dhcp_range(row, arena, &capacity, range);

@@ -92,7 +92,7 @@ Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config,
                                              const struct sdn_node_facts *facts, uint64_t generation,
                                              struct atl_arena *arena)
 {
-    Atoll__Sdn__V1__FabricKeys *keys = pb_sdn_fabric_keys_new(arena);
+    auto keys = pb_sdn_fabric_keys_new(arena);
     size_t capacity = 0;
     for (size_t i = 0; i < config->files[SDN_FABRICS].count; i++) {
         const Atoll__Sdn__V1__Fabric *fabric = sdn_config_at(config, SDN_FABRICS, i);
@@ -100,7 +100,7 @@ Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config,
             continue;
         const Atoll__Sdn__V1__FabricKey *published = find_published_pair(facts, fabric->id);
         const Atoll__Sdn__V1__FabricKey *newest = sdn_keys_find(facts->held, fabric->id, facts->node);
-        Atoll__Sdn__V1__FabricKey fresh = pb_sdn_fabric_key();
+        auto fresh = pb_sdn_fabric_key();
         fresh.fabric = fabric->id;
         pb_sdn_fabric_key_set_node(&fresh, facts->node);
         pb_sdn_fabric_key_set_generation(&fresh, generation);
@@ -124,7 +124,7 @@ static Atoll__Sdn__V1__FabricKey *make_entry(const struct sdn_config *config,
     const Atoll__Sdn__V1__FabricKey *pair = sdn_keys_find(facts->held, name, facts->node);
     if (fabric == NULL || pair == NULL)
         return NULL;
-    Atoll__Sdn__V1__FabricKey *entry = pb_sdn_fabric_key_new(arena);
+    auto entry = pb_sdn_fabric_key_new(arena);
     entry->fabric = pair->fabric;
     entry->node = pair->node;
     entry->public_key = pair->public_key;
@@ -137,7 +137,7 @@ static Atoll__Sdn__V1__FabricKey *make_entry(const struct sdn_config *config,
 Atoll__Sdn__V1__FabricKeys *sdn_keys_to_publish(const struct sdn_config *config,
                                                 const struct sdn_node_facts *facts, struct atl_arena *arena)
 {
-    Atoll__Sdn__V1__FabricKeys *keys = pb_sdn_fabric_keys_new(arena);
+    auto keys = pb_sdn_fabric_keys_new(arena);
     size_t capacity = 0;
     for (size_t i = 0; facts->published != NULL && i < facts->published->n_key; i++) {
         Atoll__Sdn__V1__FabricKey *entry = facts->published->key[i];

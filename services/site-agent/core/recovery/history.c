@@ -200,7 +200,7 @@ static void offer_named(struct member_choice *choice, const Atoll__Recovery__V1_
 {
     const struct atl_list ids = site_plan_named_ids(choice->plan, choice->arena);
     for (size_t i = 0; i < ids.count; i++) {
-        Atoll__Recovery__V1__Member *member = pb_recovery_member_new(choice->arena);
+        auto member = pb_recovery_member_new(choice->arena);
         member->vmid = (uint32_t)strtoul(ids.items[i], NULL, 10);
         pb_recovery_member_set_type(member, "");
         for (size_t k = state->n_history; k > 0; k--)

@@ -229,7 +229,7 @@ enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
                         : offer->content == STORAGE_ISO ? "ISO image"
                                                         : "cloud image",
                         offer->name);
-    Atoll__Image__V1__DownloadJob *job = pb_image_download_job_new(arena);
+    auto job = pb_image_download_job_new(arena);
     job->fetch = pb_image_fetch_new(arena);
     pb_image_fetch_set_verb(job->fetch, "file");
     const char *file = is_template ? plan_template(offer, job, arena) : plan_image(offer, job, arena);
@@ -251,7 +251,7 @@ struct list {
 static void add_row(struct list *list, const struct storage_offer *offer, const char *title, bool is_featured)
 {
     struct atl_arena *arena = list->catalogue->arena;
-    Atoll__Image__V1__Image *row = pb_image_image_new(arena);
+    auto row = pb_image_image_new(arena);
     pb_image_image_set_id(row, offer->name);
     pb_image_image_set_kind(row, offer->content == STORAGE_VZTMPL ? "ct" : offer->source->type);
     pb_image_image_set_title(row, title ?: offer->name);
@@ -318,7 +318,7 @@ Atoll__Image__V1__ListReply *storage_catalogue_list(const struct storage_catalog
 static Atoll__Image__V1__Appliance *describe_template(const Atoll__Image__V1__Template *template,
                                                       const char *server, struct atl_arena *arena)
 {
-    Atoll__Image__V1__Appliance *row = pb_image_appliance_new(arena);
+    auto row = pb_image_appliance_new(arena);
     row->template_ = storage_template_file(template, arena);
     row->package = template->package;
     row->version = template->version;
@@ -336,7 +336,7 @@ static Atoll__Image__V1__Appliance *describe_template(const Atoll__Image__V1__Te
 
 Atoll__Image__V1__ListTemplatesReply *storage_catalogue_appliances(const struct storage_catalogue *catalogue)
 {
-    Atoll__Image__V1__ListTemplatesReply *reply = pb_image_list_templates_reply_new(catalogue->arena);
+    auto reply = pb_image_list_templates_reply_new(catalogue->arena);
     size_t capacity = 0;
     for (size_t i = 0; i < catalogue->sources.count; i++) {
         const Atoll__Image__V1__Index *index = catalogue->indexes[i];

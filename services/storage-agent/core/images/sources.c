@@ -22,7 +22,7 @@ static Atoll__Image__V1__SourceSettings *merge_settings(const Atoll__Image__V1__
                                                         const Atoll__Image__V1__SourceSettings *changes,
                                                         struct atl_arena *arena)
 {
-    Atoll__Image__V1__SourceSettings *merged = pb_image_source_settings_new(arena);
+    auto merged = pb_image_source_settings_new(arena);
     if (base != NULL)
         atl_message_merge(&atl_msg_image_v1_SourceSettings, &merged->base, &base->base, arena);
     if (changes != NULL)
@@ -35,7 +35,7 @@ static Atoll__Image__V1__SourceSettings *merge_settings(const Atoll__Image__V1__
 static void add_row(struct storage_sources *sources, const Atoll__Image__V1__Source *source, bool is_builtin,
                     struct atl_arena *arena)
 {
-    Atoll__Image__V1__SourceRow *row = pb_image_source_row_new(arena);
+    auto row = pb_image_source_row_new(arena);
     row->type = source->type;
     row->id = source->id;
     row->settings = merge_settings(source->settings, NULL, arena);

@@ -126,7 +126,7 @@ static Atoll__Image__V1__Template *read_product(const char *key, json_object *pr
     if ((!is_init && !atl_text_is(variant, "default")) || !isalpha((unsigned char)os[0]) ||
         !consists_of(os, NAME_CHARACTERS, WORD_MAX) || !consists_of(release, NAME_CHARACTERS, WORD_MAX))
         return NULL;
-    Atoll__Image__V1__Template *template = pb_image_template_new(arena);
+    auto template = pb_image_template_new(arena);
     if (!read_newest_build(product, template, arena))
         return NULL;
     release = strcmp(release, "current") == 0 ? "" : find_release(product, os, release, arena);
@@ -180,7 +180,7 @@ enum atl_code storage_streams_read(const char *text, size_t length, struct atl_a
 {
     ATL_JSON_AT_EXIT json_object *root = atl_json_parse(text, length);
     json_object *products = atl_json_member(root, "products", json_type_object);
-    Atoll__Image__V1__Index *index = pb_image_index_new(arena);
+    auto index = pb_image_index_new(arena);
     size_t capacity = 0;
     if (products == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a simplestreams list of images");

@@ -90,7 +90,7 @@ static char *plain_path(const char *path, struct atl_arena *arena)
 static Atoll__Storage__V1__EsxiFile *new_file(const char *datacenter, const char *datastore, const char *path,
                                               struct atl_arena *arena)
 {
-    Atoll__Storage__V1__EsxiFile *file = pb_storage_esxi_file_new(arena);
+    auto file = pb_storage_esxi_file_new(arena);
     pb_storage_esxi_file_set_datacenter(file, datacenter);
     pb_storage_esxi_file_set_datastore(file, datastore);
     file->path = path != NULL ? plain_path(path, arena) : NULL;

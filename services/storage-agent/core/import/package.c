@@ -47,7 +47,7 @@ enum atl_code storage_members_add(Atoll__Storage__V1__ReaderResult *result,
     if (result->n_members == STORAGE_MEMBERS_MAX)
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive has more than %d members",
                         STORAGE_MEMBERS_MAX);
-    Atoll__Storage__V1__ArchiveMember *member = pb_storage_archive_member_new(arena);
+    auto member = pb_storage_archive_member_new(arena);
     pb_storage_archive_member_copy_name(member, arena, name);
     member->offset = entry->offset;
     member->size_bytes = entry->size_bytes;

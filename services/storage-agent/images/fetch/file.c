@@ -37,7 +37,7 @@ enum atl_code storage_fetch_probe(struct storage_fetch *fetch, struct atl_error 
         return code;
     if (response.status != 206 || !storage_header_range(response.range, &first, &size))
         size = response.status != 206 && response.length > 0 ? (uint64_t)response.length : 0;
-    Atoll__Image__V1__UrlMetadata *metadata = pb_image_url_metadata_new(&fetch->arena);
+    auto metadata = pb_image_url_metadata_new(&fetch->arena);
     char *first_name = storage_download_name(response.disposition, request.url, &fetch->arena);
     char *last_name = storage_download_name(response.disposition, response.url, &fetch->arena);
     /* Some mirrors redirect to an id without an extension. */

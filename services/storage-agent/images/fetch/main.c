@@ -36,7 +36,7 @@ static void send_event(const Atoll__Image__V1__FetchEvent *event)
 
 void storage_fetch_log(struct storage_fetch *fetch, const char *format, ...)
 {
-    Atoll__Image__V1__FetchEvent event = pb_image_fetch_event();
+    auto event = pb_image_fetch_event();
     va_list args;
     event.log = atl_arena_alloc(&fetch->arena, ATL_TEXT_MAX);
     va_start(args, format);
@@ -47,7 +47,7 @@ void storage_fetch_log(struct storage_fetch *fetch, const char *format, ...)
 
 void storage_fetch_progress(struct storage_fetch *fetch, uint64_t done_bytes, uint64_t total_bytes)
 {
-    Atoll__Image__V1__FetchEvent event = pb_image_fetch_event();
+    auto event = pb_image_fetch_event();
     const atl_ns now = atl_clock_monotonic();
     if (now - fetch->reported_at < PROGRESS_PERIOD && done_bytes != total_bytes)
         return;

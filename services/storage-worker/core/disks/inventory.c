@@ -18,7 +18,7 @@ struct reader {
 void worker_labels_add(struct worker_labels *labels, const char *device, const char *text,
                        struct atl_arena *arena)
 {
-    Atoll__Disk__V1__Label label = pb_disk_label();
+    auto label = pb_disk_label();
     label.device = atl_arena_strdup(arena, device);
     label.text = atl_arena_strdup(arena, text);
     ATL_PUSH(arena, labels, label);
@@ -179,7 +179,7 @@ static const char *judge_use(const struct reader *reader, const Atoll__Disk__V1_
 static Atoll__Disk__V1__Disk *add_device(struct reader *reader, struct json_object *node,
                                          struct json_object *whole)
 {
-    Atoll__Disk__V1__Disk *disk = pb_disk_disk_new(reader->arena);
+    auto disk = pb_disk_disk_new(reader->arena);
     disk->devpath = atl_json_trimmed(node, "kname", reader->arena);
     disk->by_id_link = find_label(&reader->facts->links, disk->devpath);
     pb_disk_disk_set_size(disk, (uint64_t)atl_json_number(node, "size"));

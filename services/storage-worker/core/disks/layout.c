@@ -89,7 +89,7 @@ char *worker_mount_unit_write(const char *name, const char *uuid, const char *fi
 Atoll__Disk__V1__Folder *worker_mount_unit_read(const void *bytes, size_t size, struct atl_arena *arena)
 {
     static const char *const keys[] = {"What", "Where", "Type", "Options"};
-    Atoll__Disk__V1__Folder *folder = pb_disk_folder_new(arena);
+    auto folder = pb_disk_folder_new(arena);
     char **values[] = {&folder->device, &folder->path, &folder->type, &folder->options};
     struct atl_lines lines;
     if (atl_lines_init(&lines, bytes, size, arena, NULL) != ATL_OK)

@@ -43,7 +43,7 @@ static bool is_volume(const char *device)
 
 Atoll__Disk__V1__Groups *worker_groups_read(char *text, struct atl_arena *arena)
 {
-    Atoll__Disk__V1__Groups *groups = pb_disk_groups_new(arena);
+    auto groups = pb_disk_groups_new(arena);
     Atoll__Disk__V1__Group *group = NULL;
     for (char *cells[CELLS]; worker_next_row(&text, cells, CELLS);) {
         if (cells[3][0] == '\0' || is_volume(cells[0]))
@@ -56,7 +56,7 @@ Atoll__Disk__V1__Groups *worker_groups_read(char *text, struct atl_arena *arena)
             pb_disk_group_set_leaf(group, false);
             pb_disk_groups_add_children(groups, arena, NULL, group);
         }
-        Atoll__Disk__V1__GroupDisk *disk = pb_disk_group_disk_new(arena);
+        auto disk = pb_disk_group_disk_new(arena);
         disk->name = cells[0];
         pb_disk_group_disk_set_size(disk, number_of(cells[1]));
         pb_disk_group_disk_set_free(disk, number_of(cells[2]));
@@ -72,7 +72,7 @@ Atoll__Disk__V1__Groups *worker_groups_read(char *text, struct atl_arena *arena)
 void worker_thin_pools_read(char *text, struct atl_arena *arena, Atoll__Disk__V1__Report *report)
 {
     for (char *cells[CELLS]; worker_next_row(&text, cells, CELLS);) {
-        Atoll__Disk__V1__ThinPool *pool = pb_disk_thin_pool_new(arena);
+        auto pool = pb_disk_thin_pool_new(arena);
         pool->lv = cells[0];
         pool->vg = cells[1];
         pb_disk_thin_pool_set_lv_size(pool, number_of(cells[2]));
@@ -88,7 +88,7 @@ void worker_thin_pools_read(char *text, struct atl_arena *arena, Atoll__Disk__V1
 void worker_pools_read(char *text, struct atl_arena *arena, Atoll__Disk__V1__Report *report)
 {
     for (char *cells[CELLS]; worker_next_row(&text, cells, CELLS);) {
-        Atoll__Disk__V1__Pool *pool = pb_disk_pool_new(arena);
+        auto pool = pb_disk_pool_new(arena);
         double ratio = 1;
         pool->name = cells[0];
         pool->health = cells[1];
@@ -108,7 +108,7 @@ static void read_member(Atoll__Disk__V1__PoolStatus *pool, char *line, size_t *c
                         struct atl_arena *arena)
 {
     Atoll__Disk__V1__Member *last = pool->n_members > 0 ? pool->members[pool->n_members - 1] : NULL;
-    Atoll__Disk__V1__Member *member = pb_disk_member_new(arena);
+    auto member = pb_disk_member_new(arena);
     const size_t deepest = last == NULL ? 0 : last->depth + (last->depth < DEPTH_MAX);
     const size_t depth = strspn(line, " ") / 2;
     member->name = atl_text_item(&line, "");
@@ -152,7 +152,7 @@ static void read_progress(Atoll__Disk__V1__PoolStatus *pool, const char *text, s
 
 Atoll__Disk__V1__PoolStatus *worker_pool_status_read(char **text, struct atl_arena *arena)
 {
-    Atoll__Disk__V1__PoolStatus *pool = pb_disk_pool_status_new(arena);
+    auto pool = pb_disk_pool_status_new(arena);
     const struct {
         const char *key;
         char **value;
