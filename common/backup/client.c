@@ -15,8 +15,10 @@
 #include "http/core/exchange.h"
 #include "pure/formats/url.h"
 
-enum { DEFAULT_PORT = 8007, DEFAULT_TIMEOUT_MS = 30000, REPLY_MAX_BYTES = 128 << 20 };
-#define TICKET_USE ATL_HOUR /* half of its life */
+constexpr int DEFAULT_PORT = 8007;
+constexpr int DEFAULT_TIMEOUT_MS = 30000;
+constexpr int REPLY_MAX_BYTES = 128 << 20;
+constexpr atl_ns TICKET_USE = ATL_HOUR; /* half of its life */
 
 struct atl_pbs_client {
     struct atl_arena arena;

@@ -16,7 +16,7 @@
 #include "io/fs.h"
 #include "tls/context.h"
 
-enum { KEEPALIVE_SECONDS = 60 };
+constexpr int KEEPALIVE_SECONDS = 60;
 
 static BIO_METHOD *output_method;
 

@@ -15,7 +15,9 @@
 #include "pure/base/arena.h"
 #include "pure/base/array.h"
 
-enum { HOLE_BYTES = 4096, BUFFER_BYTES = 1 << 20, EARLY_WRITE_BYTES = 128 << 10 };
+constexpr int HOLE_BYTES = 4096;
+constexpr int BUFFER_BYTES = 1 << 20;
+constexpr int EARLY_WRITE_BYTES = 128 << 10;
 
 struct atl_extractor {
     int root_fd;

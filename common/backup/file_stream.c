@@ -7,7 +7,7 @@
 
 #include "io/fs.h"
 
-enum { BUFFER_BYTES = 1 << 17 };
+constexpr int BUFFER_BYTES = 1 << 17;
 
 struct atl_file_stream {
     int fd;

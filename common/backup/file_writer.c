@@ -8,7 +8,7 @@
 #include "backup/walk.h"
 #include "pure/base/array.h"
 
-enum { EXTENTS_MAX = 1 << 20 };
+constexpr int EXTENTS_MAX = 1 << 20;
 
 static const char zeros[ATL_TAR_END];
 

@@ -5,7 +5,7 @@
 #include "backup/file_stream.h"
 #include "backup/format/tar.h"
 
-enum { ATL_FILE_WRITER_BYTES = 1 << 20 };
+constexpr int ATL_FILE_WRITER_BYTES = 1 << 20;
 
 /* The bytes of a file: `size` bytes at `start` of a descriptor. */
 struct atl_file_content {

@@ -15,14 +15,12 @@
 #define OPTION_REPLY_MAGIC UINT64_C(0x3e889045565a9)
 #define REPLY_UNSUPPORTED  UINT32_C(0x80000001)
 
-enum {
-    FIXED_NEWSTYLE = 1,
-    REPLY_ACK = 1,
-    REPLY_INFO = 3,
-    REPLY_META_CONTEXT = 4,
-    EXPORT_READ_ONLY = 3, /* with "has flags" */
-    CLIENTS_MAX = 128,
-};
+constexpr int FIXED_NEWSTYLE = 1;
+constexpr int REPLY_ACK = 1;
+constexpr int REPLY_INFO = 3;
+constexpr int REPLY_META_CONTEXT = 4;
+constexpr int EXPORT_READ_ONLY = 3; /* with "has flags" */
+constexpr int CLIENTS_MAX = 128;
 
 struct client {
     const struct atl_nbd_server *server;

@@ -8,7 +8,8 @@
 #include "io/thread.h"
 
 /* These keep the processor busy while the target pauses. No load begins while WAITING_MAX chunks wait. */
-enum { STORES_MAX = 16, WAITING_MAX = ATL_PBS_LANES + ATL_PBS_LANES / 2 };
+constexpr int STORES_MAX = 16;
+constexpr int WAITING_MAX = ATL_PBS_LANES + ATL_PBS_LANES / 2;
 
 struct slot {
     struct slot *next;

@@ -5,7 +5,7 @@
 #include "backup/fetch.h"
 #include "backup/transfer.h"
 
-enum { DEFAULT_SLOTS = 16 };
+constexpr int DEFAULT_SLOTS = 16;
 
 struct slot {
     enum { SLOT_EMPTY, SLOT_LOADING, SLOT_READY } state;

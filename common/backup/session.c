@@ -16,17 +16,16 @@
 #include "backup/transfer.h"
 #include "io/thread.h"
 
-enum {
-    WINDOW_BYTES = 1 << 30, /* the requests bound the memory, so the window need not */
-    RECEIVED_FRAME_BYTES = 4 << 20,
-    SENT_FRAME_BYTES = 256 << 10, /* stays in the processor's cache between encrypting and sending */
-    FRAME_HEADER_BYTES = 9,
-    READS_PER_TURN = 64,
-    DEFAULT_REPLY_BYTES = 1 << 20,
-    DEFAULT_SILENCE_MS = 600000,
-};
-#define PING_PERIOD (30 * ATL_SECOND)
-#define CLOSE_WAIT  (2 * ATL_SECOND)
+constexpr int WINDOW_BYTES = 1 << 30; /* the requests bound the memory, so the window need not */
+constexpr int RECEIVED_FRAME_BYTES = 4 << 20;
+constexpr int SENT_FRAME_BYTES =
+    256 << 10; /* stays in the processor's cache between encrypting and sending */
+constexpr int FRAME_HEADER_BYTES = 9;
+constexpr int READS_PER_TURN = 64;
+constexpr int DEFAULT_REPLY_BYTES = 1 << 20;
+constexpr int DEFAULT_SILENCE_MS = 600000;
+constexpr atl_ns PING_PERIOD = 30 * ATL_SECOND;
+constexpr atl_ns CLOSE_WAIT = 2 * ATL_SECOND;
 
 /* Lives on the stack of the caller. */
 struct call {

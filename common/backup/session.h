@@ -50,7 +50,7 @@ ATL_MUST_CHECK enum atl_code atl_pbs_session_get_chunk(struct atl_pbs_session *s
  * Only Atoll's server has this call, POST /locate. The body is a list of digests, and the answer has a number
  * for each: 64 bits, little-endian, in the order of the server's disk.
  */
-enum { ATL_PBS_LOCATE_MAX = 4096 };
+constexpr int ATL_PBS_LOCATE_MAX = 4096;
 ATL_MUST_CHECK bool atl_pbs_session_locate(struct atl_pbs_session *session,
                                            const struct atl_pbs_digest *digests, size_t count,
                                            uint64_t *ret_places);

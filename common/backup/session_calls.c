@@ -7,7 +7,7 @@
 #include "backup/session.h"
 #include "pure/codec/json_write.h"
 
-enum { APPEND_BATCH = 128 };
+constexpr int APPEND_BATCH = 128;
 
 static enum atl_code download(struct atl_pbs_session *session, const char *path, const char *parameter,
                               const char *value, struct atl_buf *bytes, struct atl_error *err)

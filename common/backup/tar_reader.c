@@ -14,7 +14,7 @@
 #include "pure/base/foreign.h"
 #include "pure/base/text.h"
 
-enum { BLOCK_BYTES = 1 << 18 };
+constexpr int BLOCK_BYTES = 1 << 18;
 
 struct atl_tar_reader {
     struct archive *in;

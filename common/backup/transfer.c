@@ -3,8 +3,8 @@
 
 #include "io/wait.h"
 
-enum { DEFAULT_THREADS_MAX = 16 };
-#define THROTTLE_STEP (50 * ATL_MS)
+constexpr int DEFAULT_THREADS_MAX = 16;
+constexpr atl_ns THROTTLE_STEP = 50 * ATL_MS;
 
 void atl_pbs_packer_done(struct atl_pbs_packer *packer)
 {

@@ -8,7 +8,7 @@
 #include "backup/progress.h"
 #include "io/thread.h"
 
-enum { ATL_PBS_THREADS_MAX = 64 };
+constexpr int ATL_PBS_THREADS_MAX = 64;
 
 struct atl_pbs_transfer {
     pthread_mutex_t lock;

@@ -7,7 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SECTOR = 512, MASK_BITS = 16 };
+constexpr int SECTOR = 512;
+constexpr int MASK_BITS = 16;
 
 struct atl_vma_image {
     int fd;

@@ -5,7 +5,7 @@
 #include "backup/format/chunker.h"
 #include "backup/writer_state.h"
 
-enum { THREADS_MAX = 8 }; /* each holds up to 32 MiB, and one cutting thread cannot feed more */
+constexpr int THREADS_MAX = 8; /* each holds up to 32 MiB, and one cutting thread cannot feed more */
 
 struct atl_pbs_stream {
     struct atl_pbs_backup *backup;

@@ -10,8 +10,8 @@
 
 #include "bus/internal.h"
 
-#define WINDOW        (10 * ATL_SECOND) /* an old offset expires after one or two windows */
-#define DRIFT_DIVISOR 2000              /* clocks that are being corrected differ by 500 ppm */
+constexpr atl_ns WINDOW = 10 * ATL_SECOND; /* an old offset expires after one or two windows */
+#define DRIFT_DIVISOR 2000                 /* clocks that are being corrected differ by 500 ppm */
 
 static bool belongs_to(const struct atl_bus_age *age, const struct atl_bus_identity *identity)
 {

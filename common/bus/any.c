@@ -3,7 +3,7 @@
 
 #include "bus/internal.h"
 
-#define REMEMBER_FAILED (5 * ATL_SECOND) /* how long a failed peer is avoided */
+constexpr atl_ns REMEMBER_FAILED = 5 * ATL_SECOND; /* how long a failed peer is avoided */
 
 static bool was_tried(const struct atl_call *call, const struct atl_bus_peer *peer)
 {

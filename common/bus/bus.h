@@ -28,7 +28,9 @@
 #include "pure/base/revision.h"
 #include "pure/codec/contract.h"
 
-enum { ATL_BUS_MESSAGE_MAX = 16 << 20, ATL_REQUEST_ID_SIZE = 16, ATL_REPLY_WARNINGS_MAX = 32 };
+constexpr int ATL_BUS_MESSAGE_MAX = 16 << 20;
+constexpr int ATL_REQUEST_ID_SIZE = 16;
+constexpr int ATL_REPLY_WARNINGS_MAX = 32;
 
 struct atl_bus;
 struct atl_call;    /* a call in flight, at the caller */

@@ -9,7 +9,7 @@
 #include "bus/internal.h"
 #include "io/fs.h"
 
-enum { Z85_KEY = 40 }; /* a key as text */
+constexpr int Z85_KEY = 40; /* a key as text */
 
 /* --- the key --- */
 

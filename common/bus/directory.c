@@ -15,7 +15,8 @@
 #include "pure/base/array.h"
 #include "pure/formats/ip.h"
 
-enum { LISTENERS_MAX = 4, FIRST_PORT = 8100 };
+constexpr int LISTENERS_MAX = 4;
+constexpr int FIRST_PORT = 8100;
 
 struct listener {
     atl_directory_fn *fn;

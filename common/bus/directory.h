@@ -12,13 +12,11 @@
 #include "pure/base/base.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_BUS_KEY_SIZE = 32,       /* size of a public or secret CURVE key */
-    ATL_DIRECTORY_NODES = 256,   /* further records are ignored */
-    ATL_DIRECTORY_KEYS = 16,     /* services of a node */
-    ATL_DIRECTORY_RECORD = 4096, /* bytes of a packed record */
-    ATL_PROTOCOL_MINOR = 2,      /* our minor protocol version, which each node announces */
-};
+constexpr int ATL_BUS_KEY_SIZE = 32;       /* size of a public or secret CURVE key */
+constexpr int ATL_DIRECTORY_NODES = 256;   /* further records are ignored */
+constexpr int ATL_DIRECTORY_KEYS = 16;     /* services of a node */
+constexpr int ATL_DIRECTORY_RECORD = 4096; /* bytes of a packed record */
+constexpr int ATL_PROTOCOL_MINOR = 2;      /* our minor protocol version, which each node announces */
 #define ATL_DIRECTORY_PREFIX ".state/directory/"
 
 struct atl_directory;

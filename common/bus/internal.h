@@ -10,37 +10,36 @@
 #include "bus/directory.h"
 #include "pure/codec/codec.h"
 
-enum {
-    ATL_BUS_VERSION = 1,
-    ATL_BUS_HEADER_MAX = 64 << 10,
-    ATL_BUS_ASSERTION_MAX = 8 << 10,
-    ATL_BUS_IDENTITY_MAX = 32,
-    ATL_BUS_PATH_MAX = 108,          /* sun_path */
-    ATL_BUS_SERVED_MAX = 512,        /* requests being served, per caller */
-    ATL_BUS_SERVED_BYTES = 64 << 20, /* their payloads */
-    ATL_BUS_ABANDONED_MAX = 512,     /* per caller: requests that timed out while their handler still runs */
-    ATL_BUS_WAITERS_MAX = 4,         /* connections that wait for one request */
-    ATL_BUS_REPLY_CACHE_MAX = 10000, /* answers kept for retries, per caller */
-    ATL_BUS_REPLY_CACHE_BYTES = 8 << 20,
-    ATL_BUS_CALLS_MAX = 4096, /* calls in flight, per service called */
-    ATL_BUS_CALL_BYTES = 64 << 20,
-    ATL_BUS_RETRIES_MAX = 3,
-    ATL_BUS_PEERS_MAX = 32,         /* services called on this node */
-    ATL_BUS_REMOTE_PEERS_MAX = 512, /* services called on other nodes */
-    ATL_BUS_MEMBERS_TRIED = 8,      /* instances that one ATL_ANY_NODE call tries */
-    ATL_BUS_LABEL_MAX = 112,        /* "service on node" */
-    ATL_BUS_QUEUE_MESSAGES = 1024,  /* high-water marks */
-    ATL_BUS_POOL_ARENAS = 64,
-    ATL_BUS_POOL_ARENA_BYTES = 32 << 10,
-};
-#define ATL_BUS_REPLY_CACHE_LIFE (10 * ATL_MINUTE)
-#define ATL_BUS_GRACE            (2 * ATL_SECOND) /* how long a call waits for a missing peer */
-#define ATL_BUS_SILENCE          (400 * ATL_MS)   /* the same for a node that does not respond at all */
-#define ATL_BUS_ANSWER_GRACE     (5 * ATL_SECOND) /* time for a handler after the deadline */
-#define ATL_BUS_LONGEST_CALL     (24 * ATL_HOUR)
-#define ATL_BUS_SERVER_TICK      (100 * ATL_MS)
-#define ATL_BUS_SLOW_TICK        (2 * ATL_SECOND) /* while all requests are long polls */
-#define ATL_BUS_PEER_TICK        (20 * ATL_MS)
+constexpr int ATL_BUS_VERSION = 1;
+constexpr int ATL_BUS_HEADER_MAX = 64 << 10;
+constexpr int ATL_BUS_ASSERTION_MAX = 8 << 10;
+constexpr int ATL_BUS_IDENTITY_MAX = 32;
+constexpr int ATL_BUS_PATH_MAX = 108;          /* sun_path */
+constexpr int ATL_BUS_SERVED_MAX = 512;        /* requests being served, per caller */
+constexpr int ATL_BUS_SERVED_BYTES = 64 << 20; /* their payloads */
+constexpr int ATL_BUS_ABANDONED_MAX =
+    512; /* per caller: requests that timed out while their handler still runs */
+constexpr int ATL_BUS_WAITERS_MAX = 4;         /* connections that wait for one request */
+constexpr int ATL_BUS_REPLY_CACHE_MAX = 10000; /* answers kept for retries, per caller */
+constexpr int ATL_BUS_REPLY_CACHE_BYTES = 8 << 20;
+constexpr int ATL_BUS_CALLS_MAX = 4096; /* calls in flight, per service called */
+constexpr int ATL_BUS_CALL_BYTES = 64 << 20;
+constexpr int ATL_BUS_RETRIES_MAX = 3;
+constexpr int ATL_BUS_PEERS_MAX = 32;         /* services called on this node */
+constexpr int ATL_BUS_REMOTE_PEERS_MAX = 512; /* services called on other nodes */
+constexpr int ATL_BUS_MEMBERS_TRIED = 8;      /* instances that one ATL_ANY_NODE call tries */
+constexpr int ATL_BUS_LABEL_MAX = 112;        /* "service on node" */
+constexpr int ATL_BUS_QUEUE_MESSAGES = 1024;  /* high-water marks */
+constexpr int ATL_BUS_POOL_ARENAS = 64;
+constexpr int ATL_BUS_POOL_ARENA_BYTES = 32 << 10;
+constexpr atl_ns ATL_BUS_REPLY_CACHE_LIFE = 10 * ATL_MINUTE;
+constexpr atl_ns ATL_BUS_GRACE = 2 * ATL_SECOND;        /* how long a call waits for a missing peer */
+constexpr atl_ns ATL_BUS_SILENCE = 400 * ATL_MS;        /* the same for a node that does not respond at all */
+constexpr atl_ns ATL_BUS_ANSWER_GRACE = 5 * ATL_SECOND; /* time for a handler after the deadline */
+constexpr atl_ns ATL_BUS_LONGEST_CALL = 24 * ATL_HOUR;
+constexpr atl_ns ATL_BUS_SERVER_TICK = 100 * ATL_MS;
+constexpr atl_ns ATL_BUS_SLOW_TICK = 2 * ATL_SECOND; /* while all requests are long polls */
+constexpr atl_ns ATL_BUS_PEER_TICK = 20 * ATL_MS;
 
 typedef Atoll__Bus__V1__Header atl_bus_header;
 
@@ -98,7 +97,7 @@ struct atl_bus_age {
     atl_ns since;            /* start of the current window */
     atl_ns used;             /* time of the last message; 0: unused entry */
 };
-enum { ATL_BUS_AGES = 4 }; /* connections tracked per caller */
+constexpr int ATL_BUS_AGES = 4; /* connections tracked per caller */
 atl_ns atl_bus_age(struct atl_bus_age ages[ATL_BUS_AGES], const struct atl_bus_identity *identity,
                    int64_t sent_at, atl_ns now);
 
@@ -247,7 +246,7 @@ struct atl_bus_bytes {
     const uint8_t *data;
     size_t size;
 };
-enum { ATL_BUS_ZAP_PARTS = 8 };
+constexpr int ATL_BUS_ZAP_PARTS = 8;
 /*
  * Returns the client key of a ZeroMQ Authentication Protocol request, or NULL if it is not a CURVE request.
  */

@@ -14,8 +14,8 @@
 #include "io/log.h"
 #include "pure/base/backoff.h"
 
-#define BIND_FIRST (2 * ATL_MS) /* a closed socket releases its port with a short delay */
-#define BIND_LATER (500 * ATL_MS)
+constexpr atl_ns BIND_FIRST = 2 * ATL_MS; /* a closed socket releases its port with a short delay */
+constexpr atl_ns BIND_LATER = 500 * ATL_MS;
 
 struct bus_listener {
     struct atl_bus *bus;

@@ -4,7 +4,7 @@
 
 #include "bus/internal.h"
 
-enum { FIRST_BUCKETS = 64 };
+constexpr int FIRST_BUCKETS = 64;
 
 static size_t bucket_of(const struct atl_bus_map *map, const uint8_t *id)
 {

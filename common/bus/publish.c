@@ -9,13 +9,11 @@
 #include "bus/internal.h"
 #include "pure/base/text.h"
 
-enum {
-    RING_EVENTS = 4096,
-    RING_BYTES = 4 << 20,
-    KINDS_MAX = 256,     /* distinct first parts of topics; only our code defines them */
-    OBJECTS_MAX = 16384, /* slots for the last sequence of each object; cleared when 3/4 full */
-    TOPIC_MAX = 256,
-};
+constexpr int RING_EVENTS = 4096;
+constexpr int RING_BYTES = 4 << 20;
+constexpr int KINDS_MAX = 256;     /* distinct first parts of topics; only our code defines them */
+constexpr int OBJECTS_MAX = 16384; /* slots for the last sequence of each object; cleared when 3/4 full */
+constexpr int TOPIC_MAX = 256;
 
 struct ring_event {
     uint64_t sequence;

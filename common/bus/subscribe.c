@@ -11,10 +11,12 @@
 #include "io/log.h"
 #include "pure/base/text.h"
 
-enum { PENDING_MAX = 4096, PENDING_BYTES = 4 << 20, KINDS_MAX = 256 };
-#define RETRY_AFTER         (200 * ATL_MS)   /* publisher unreachable; the call itself also waits */
-#define RETRY_REFUSED_AFTER (5 * ATL_SECOND) /* the publisher refused the replay */
-#define OPEN_AFTER          (500 * ATL_MS)   /* the other node rejected the connection */
+constexpr int PENDING_MAX = 4096;
+constexpr int PENDING_BYTES = 4 << 20;
+constexpr int KINDS_MAX = 256;
+constexpr atl_ns RETRY_AFTER = 200 * ATL_MS;           /* publisher unreachable; the call itself also waits */
+constexpr atl_ns RETRY_REFUSED_AFTER = 5 * ATL_SECOND; /* the publisher refused the replay */
+constexpr atl_ns OPEN_AFTER = 500 * ATL_MS;            /* the other node rejected the connection */
 
 struct subscription {
     struct subscription *next;

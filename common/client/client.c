@@ -6,10 +6,10 @@
 #include "pure/base/text.h"
 
 /* The node holds a request so long. The progress and a stop of the own task are noticed between two. */
-enum { HOLD_S = 1 };
+constexpr int HOLD_S = 1;
 /* The pause between two requests that the node does not hold. It grows with the age of the wait. */
-#define PAUSE_MIN (20 * ATL_MS)
-#define PAUSE_MAX ATL_SECOND
+constexpr atl_ns PAUSE_MIN = 20 * ATL_MS;
+constexpr atl_ns PAUSE_MAX = ATL_SECOND;
 
 enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
                               const ProtobufCMessage *input, void *ret_reply, struct atl_error *err)

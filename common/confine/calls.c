@@ -24,7 +24,7 @@
 #include "confine/confine.h"
 #include "io/fs.h"
 
-enum { PASSED_FLAGS = O_ACCMODE | O_DIRECT | O_DSYNC | O_SYNC | O_EXCL | O_NONBLOCK };
+constexpr int PASSED_FLAGS = O_ACCMODE | O_DIRECT | O_DSYNC | O_SYNC | O_EXCL | O_NONBLOCK;
 
 /* glibc opens all files with openat(). */
 int atl_confine_intercept(void)
@@ -75,7 +75,7 @@ static int open_as(uid_t uid, gid_t gid, const char *path, int flags)
 /* NFS 4 shows an owner from another domain as nobody. */
 static bool has_hidden_owner(const char *path, const struct stat *about)
 {
-    enum { NOBODY = 65534 };
+    constexpr int NOBODY = 65534;
     struct statfs fs;
     return about->st_uid == NOBODY && statfs(path, &fs) == 0 && fs.f_type == NFS_SUPER_MAGIC;
 }

@@ -10,7 +10,9 @@
 #include "io/fs.h"
 #include "pure/storage/qcow2.h"
 
-enum { HEAD_BYTES = 65536, BLOCK_BYTES = 4096, CHAIN_MAX = 1024 };
+constexpr int HEAD_BYTES = 65536;
+constexpr int BLOCK_BYTES = 4096;
+constexpr int CHAIN_MAX = 1024;
 
 static void add_file(struct atl_confine_grants *grants, const char *path, bool is_written)
 {

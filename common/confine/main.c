@@ -21,7 +21,8 @@
 #include "io/nobody.h"
 #include "pure/base/number.h"
 
-enum { CANNOT_START = 126, NOT_FOUND = 127 };
+constexpr int CANNOT_START = 126;
+constexpr int NOT_FOUND = 127;
 
 /* Plus the process id, so that two programs cannot trace each other. Debian and systemd assign no ids there.
  */

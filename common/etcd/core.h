@@ -41,7 +41,7 @@ struct atl_etcd_events {
     size_t ready; /* number of events in complete revisions */
     int64_t seen; /* last revision returned to the caller */
 };
-enum { ATL_ETCD_EVENTS_MAX = 1 << 20 }; /* per response, including all fragments */
+constexpr int ATL_ETCD_EVENTS_MAX = 1 << 20; /* per response, including all fragments */
 
 void atl_etcd_events_init(struct atl_etcd_events *events, int64_t seen);
 void atl_etcd_events_done(struct atl_etcd_events *events);

@@ -4,7 +4,7 @@
 
 #include "etcd/internal.h"
 
-#define PAUSE (50 * ATL_MS) /* before a new stream; the channel has its own, longer backoff */
+constexpr atl_ns PAUSE = 50 * ATL_MS; /* before a new stream; the channel has its own, longer backoff */
 
 struct atl_etcd_watch {
     struct atl_grpc *channel;

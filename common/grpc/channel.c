@@ -7,7 +7,7 @@
 #include "grpc/internal.h"
 #include "pure/base/backoff.h"
 
-enum { PREFERRED_AGAIN_TIMES = 12 };
+constexpr int PREFERRED_AGAIN_TIMES = 12;
 
 /* --- endpoints --- */
 

@@ -10,10 +10,12 @@
 
 #include "grpc/internal.h"
 
-#define PROBE_TIMEOUT (500 * ATL_MS)   /* a live server answers a PING within this time */
-#define PROBE_EVERY   (6 * ATL_SECOND) /* etcd accepts at most one PING in 5 s */
+constexpr atl_ns PROBE_TIMEOUT = 500 * ATL_MS; /* a live server answers a PING within this time */
+constexpr atl_ns PROBE_EVERY = 6 * ATL_SECOND; /* etcd accepts at most one PING in 5 s */
 
-enum { READ_BYTES = 64 << 10, READS_PER_ROUND = 32, OUT_BYTES = 256 << 10 };
+constexpr int READ_BYTES = 64 << 10;
+constexpr int READS_PER_ROUND = 32;
+constexpr int OUT_BYTES = 256 << 10;
 
 enum io_result { IO_DONE, IO_AGAIN, IO_FAILED };
 

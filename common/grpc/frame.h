@@ -8,7 +8,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum { ATL_GRPC_PREFIX = 5 }; /* one byte "compressed", four bytes of length, high byte first */
+constexpr int ATL_GRPC_PREFIX = 5; /* one byte "compressed", four bytes of length, high byte first */
 
 /* Reassembles frames. Memory grows with the bytes received, not with the announced length. */
 struct atl_grpc_reader {
@@ -51,7 +51,7 @@ enum atl_code atl_grpc_status_of_http(int http_status);
 /* ":status": 100..599, or -1. */
 int atl_grpc_http_status(const char *text, size_t length);
 
-enum { ATL_GRPC_TIMEOUT_MAX = 12 };
+constexpr int ATL_GRPC_TIMEOUT_MAX = 12;
 /* The text of a grpc-timeout, rounded up: at most eight digits and a unit. */
 void atl_grpc_timeout_text(atl_ns timeout, char ret_text[ATL_GRPC_TIMEOUT_MAX]);
 

@@ -21,7 +21,8 @@
 struct atl_grpc;      /* a channel */
 struct atl_grpc_call; /* one call: unary, or a stream in both directions */
 
-enum { ATL_GRPC_ENDPOINTS_MAX = 16, ATL_GRPC_METADATA_MAX = 8 };
+constexpr int ATL_GRPC_ENDPOINTS_MAX = 16;
+constexpr int ATL_GRPC_METADATA_MAX = 8;
 
 /* The files are read for each connection, so that renewed certificates take effect. */
 struct atl_grpc_tls {

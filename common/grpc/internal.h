@@ -9,12 +9,10 @@
 #include "grpc/frame.h"
 #include "grpc/grpc.h"
 
-enum {
-    ATL_GRPC_TRIES_MAX = 5, /* connections on which an unsent request is tried */
-    ATL_GRPC_HEADER_BYTES_MAX = 64 << 10,
-    ATL_GRPC_WINDOW = 16 << 20,
-};
-#define ATL_GRPC_DRAIN (5 * ATL_SECOND)
+constexpr int ATL_GRPC_TRIES_MAX = 5; /* connections on which an unsent request is tried */
+constexpr int ATL_GRPC_HEADER_BYTES_MAX = 64 << 10;
+constexpr int ATL_GRPC_WINDOW = 16 << 20;
+constexpr atl_ns ATL_GRPC_DRAIN = 5 * ATL_SECOND;
 
 enum atl_grpc_conn_state {
     ATL_GRPC_CONNECTING, /* TCP */

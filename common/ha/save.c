@@ -12,7 +12,7 @@
 #include "io/log.h"
 #include "io/loop.h"
 
-#define LAST_EVERY ATL_MINUTE
+constexpr atl_ns LAST_EVERY = ATL_MINUTE;
 
 /* Returns the slot after the newest file, so that the rotation continues after a restart. */
 static unsigned int find_next(const char *folder)

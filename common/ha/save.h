@@ -10,7 +10,7 @@
 #include "atoll/ha/v1/state.pb-c.h"
 #include "pure/base/base.h"
 
-enum { ATL_HA_SAVED = 32 };
+constexpr int ATL_HA_SAVED = 32;
 
 /* Embedded; zero it and set `folder`. */
 struct atl_ha_saver {

@@ -7,7 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define RECONNECT_DELAY (200 * ATL_MS)
+constexpr atl_ns RECONNECT_DELAY = 200 * ATL_MS;
 
 struct atl_watchdog {
     struct atl_loop *loop;

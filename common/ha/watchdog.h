@@ -19,7 +19,9 @@ enum atl_watchdog_verb {
     ATL_WATCHDOG_DISARM = 4, /* stops the watchdog cleanly */
 };
 
-enum { ATL_WATCHDOG_MAGIC = 0x41574431, ATL_WATCHDOG_TEXT = 96, ATL_WATCHDOG_NAME = 32 };
+constexpr int ATL_WATCHDOG_MAGIC = 0x41574431;
+constexpr int ATL_WATCHDOG_TEXT = 96;
+constexpr int ATL_WATCHDOG_NAME = 32;
 
 struct atl_watchdog_request {
     uint32_t magic;

@@ -20,7 +20,10 @@
 #define SET(client, option, value)                                                                           \
     ((client)->lacks_option |= LIBCURL(easy_setopt)((client)->curl, CURLOPT_##option, value) != CURLE_OK)
 
-enum { DEFAULT_ANSWER_BYTES = 1 << 20, HEAD_MAX_BYTES = 1 << 20, BUFFER_BYTES = 512 << 10, SMTP_OK = 250 };
+constexpr int DEFAULT_ANSWER_BYTES = 1 << 20;
+constexpr int HEAD_MAX_BYTES = 1 << 20;
+constexpr int BUFFER_BYTES = 512 << 10;
+constexpr int SMTP_OK = 250;
 
 struct atl_http_client {
     struct atl_arena arena; /* the texts of the policy */

@@ -18,7 +18,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum { ATL_HTTP_BODY_MAX = 512 << 10 };
+constexpr int ATL_HTTP_BODY_MAX = 512 << 10;
 
 struct atl_http_server;
 struct atl_http_request;

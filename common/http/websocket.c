@@ -9,7 +9,9 @@
 #include "io/random.h"
 #include "pure/formats/websocket.h"
 
-enum { PIECE = 16384, HEAD_MAX = 8192, HEAD_WAIT_MS = 30000 };
+constexpr int PIECE = 16384;
+constexpr int HEAD_MAX = 8192;
+constexpr int HEAD_WAIT_MS = 30000;
 
 static enum atl_code fail_broken(struct atl_error *err)
 {

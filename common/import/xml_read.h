@@ -5,7 +5,7 @@
 #include "import/format/xml.h"
 #include "pure/base/error.h"
 
-enum { ATL_XML_MAX_BYTES = 8 << 20 };
+constexpr int ATL_XML_MAX_BYTES = 8 << 20;
 
 /*
  * Accepts the encodings of atl_text_decode(), whatever the document declares. Refuses a document type, so no

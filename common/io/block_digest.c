@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { ALIGNMENT = 4096 };
+constexpr int ALIGNMENT = 4096;
 
 void atl_block_reader_init(struct atl_block_reader *reader, int fd, size_t block_bytes)
 {

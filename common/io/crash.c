@@ -9,7 +9,7 @@
 #include "io/fs.h"
 #include "pure/base/text.h"
 
-enum { FILE_MAX_BYTES = 4096 };
+constexpr int FILE_MAX_BYTES = 4096;
 
 void atl_crash_at(const char *folder, const char *file, const char *point)
 {

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { CONTROL_BYTES = CMSG_SPACE(ATL_DESCRIPTORS_MAX * sizeof(int)) };
+constexpr int CONTROL_BYTES = CMSG_SPACE(ATL_DESCRIPTORS_MAX * sizeof(int));
 
 bool atl_descriptors_send(int socket, const void *bytes, size_t size, const int *fds, size_t count)
 {

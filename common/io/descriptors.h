@@ -6,7 +6,7 @@
 
 #include "pure/base/base.h"
 
-enum { ATL_DESCRIPTORS_MAX = 200 };
+constexpr int ATL_DESCRIPTORS_MAX = 200;
 
 struct atl_descriptors {
     int fds[ATL_DESCRIPTORS_MAX];

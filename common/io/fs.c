@@ -11,7 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { READ_CHUNK = 16384, DEFAULT_MODE = 0600 };
+constexpr int READ_CHUNK = 16384;
+constexpr int DEFAULT_MODE = 0600;
 
 void atl_close_ptr(const int *fd)
 {
@@ -266,13 +267,13 @@ bool atl_fs_write_at(int fd, uint64_t offset, const void *bytes, size_t size)
 
 bool atl_fs_is_flush_due(_Atomic uint64_t *written_bytes, size_t size)
 {
-    enum { FLUSH_BYTES = 64 << 20 };
+    constexpr int FLUSH_BYTES = 64 << 20;
     return atomic_fetch_add(written_bytes, size) % FLUSH_BYTES + size >= FLUSH_BYTES;
 }
 
 void atl_fs_align_buffer(struct atl_buf *buf, size_t size)
 {
-    enum { HUGE_PAGE_BYTES = 2 << 20 };
+    constexpr int HUGE_PAGE_BYTES = 2 << 20;
     if (buf->capacity <= size || (uintptr_t)buf->data % ATL_FS_ALIGNMENT != 0) {
         atl_buf_done(buf);
         /* Huge pages need fewer segments in the disk's queue. */

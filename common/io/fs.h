@@ -46,7 +46,7 @@ ATL_MUST_CHECK bool atl_fs_read_fd(int fd, size_t max_bytes, struct atl_buf *con
  * After atl_fs_bypass_cache(), write only with atl_fs_write_at(). It needs an aligned offset and aligned
  * bytes, and otherwise returns the file to the page cache. Neither function replaces fsync().
  */
-enum { ATL_FS_ALIGNMENT = 4096 };
+constexpr int ATL_FS_ALIGNMENT = 4096;
 void atl_fs_bypass_cache(int fd); /* does nothing if the file system cannot */
 ATL_MUST_CHECK bool atl_fs_write_at(int fd, uint64_t offset, const void *bytes, size_t size);
 /* Empties the buffer, and gives it aligned room for `size` bytes. */

@@ -13,7 +13,7 @@
 #include "io/fs.h"
 #include "pure/base/fnv.h"
 
-enum { WAIT_MS = 30000 };
+constexpr int WAIT_MS = 30000;
 
 const char *atl_handover_path(const char *run_dir, const char *service, const char *upid,
                               struct atl_arena *arena)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { EXIT_NOT_LOADED = 127 };
+constexpr int EXIT_NOT_LOADED = 127;
 
 void *atl_lazy_find(const char *library, const char *function)
 {

@@ -19,7 +19,8 @@ enum atl_level {
     ATL_DEBUG = 7, /* off by default */
 };
 
-enum { ATL_LOG_MESSAGE_MAX = 4096, ATL_LOG_FIELDS_MAX = 16 };
+constexpr int ATL_LOG_MESSAGE_MAX = 4096;
+constexpr int ATL_LOG_FIELDS_MAX = 16;
 
 struct atl_log_field {
     const char *name; /* "ATOLL_VMID", "ATOLL_NODE", "ATOLL_TASK", "ATOLL_REQUEST": capitals, digits, _ */

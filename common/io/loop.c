@@ -10,9 +10,10 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { EVENTS_PER_ROUND = 128, MESSAGES_PER_ROUND = 256 };
+constexpr int EVENTS_PER_ROUND = 128;
+constexpr int MESSAGES_PER_ROUND = 256;
 
-#define SOCKET_TIME (5 * ATL_MS) /* time slice for the messages of one socket */
+constexpr atl_ns SOCKET_TIME = 5 * ATL_MS; /* time slice for the messages of one socket */
 
 struct atl_watch {
     struct atl_loop *loop;

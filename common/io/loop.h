@@ -14,7 +14,9 @@ struct atl_loop;
 struct atl_watch; /* a watched descriptor or ZeroMQ socket */
 struct atl_timer;
 
-enum { ATL_READ = 1, ATL_WRITE = 2, ATL_HANGUP = 4 };
+constexpr int ATL_READ = 1;
+constexpr int ATL_WRITE = 2;
+constexpr int ATL_HANGUP = 4;
 
 typedef void atl_ready_fn(void *user, unsigned int events); /* ATL_READ | ATL_WRITE | ATL_HANGUP */
 typedef void atl_timer_fn(void *user);

@@ -14,7 +14,7 @@
 
 #include "io/fs.h"
 
-enum { TRIES = 64 };
+constexpr int TRIES = 64;
 
 int atl_loop_device_attach(int file, const char *name, char ret_path[ATL_LOOP_DEVICE_PATH],
                            struct atl_error *err)

@@ -4,7 +4,7 @@
 
 #include "pure/base/error.h"
 
-enum { ATL_LOOP_DEVICE_PATH = 32 };
+constexpr int ATL_LOOP_DEVICE_PATH = 32;
 
 /*
  * Attaches an open file to a free loop device, which detaches when its last user closes it. The device is

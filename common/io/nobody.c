@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { NOBODY = 65534 };
+constexpr int NOBODY = 65534;
 
 /* A change between two users other than root keeps the capabilities, so they are cleared separately. */
 bool atl_become_user(uid_t id)

@@ -20,10 +20,11 @@
 #include "pure/base/buf.h"
 #include "pure/base/text.h"
 
-enum { READ_SIZE = 65536, ENV_MAX = 64 };
-#define KILL_AFTER    (2 * ATL_SECOND)
-#define DRAIN_FOR     (2 * ATL_SECOND)
-#define CANCEL_PERIOD (50 * ATL_MS)
+constexpr int READ_SIZE = 65536;
+constexpr int ENV_MAX = 64;
+constexpr atl_ns KILL_AFTER = 2 * ATL_SECOND;
+constexpr atl_ns DRAIN_FOR = 2 * ATL_SECOND;
+constexpr atl_ns CANCEL_PERIOD = 50 * ATL_MS;
 
 static const char search_path[] = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -16,7 +16,7 @@
 
 struct atl_process;
 
-enum { ATL_PROCESS_CAPTURE_MAX = 16 << 20 };
+constexpr int ATL_PROCESS_CAPTURE_MAX = 16 << 20;
 
 struct atl_process_end {
     int exit_status;    /* 0..255, or -1 when a signal ended it */

@@ -10,7 +10,7 @@ ATL_MUST_CHECK bool atl_random_bytes(void *bytes, size_t size);
 /* For callers that cannot report an error: aborts the program on failure. */
 void atl_random_bytes_or_abort(void *bytes, size_t size);
 
-enum { ATL_UUID_SIZE = 37 }; /* with the NUL */
+constexpr int ATL_UUID_SIZE = 37; /* with the NUL */
 /* Writes a UUID of version 4, and returns `text`. */
 char *atl_random_uuid(char text[ATL_UUID_SIZE]);
 

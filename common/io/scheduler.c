@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-enum { CLOCK_CHECK_S = 10 };
+constexpr int CLOCK_CHECK_S = 10;
 
 struct atl_scheduler {
     struct atl_loop *loop;

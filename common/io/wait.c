@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-#define CANCEL_PERIOD (50 * ATL_MS)
+constexpr atl_ns CANCEL_PERIOD = 50 * ATL_MS;
 
 struct atl_wait atl_wait_begin(atl_ns timeout, atl_ns period)
 {

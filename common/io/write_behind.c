@@ -10,7 +10,8 @@
 
 #include "io/thread.h"
 
-enum { FIRST_PAUSE_MS = 50, LAST_PAUSE_MS = 5000 };
+constexpr int FIRST_PAUSE_MS = 50;
+constexpr int LAST_PAUSE_MS = 5000;
 
 /* A sync also burdens other guests. So the pauses grow, and the kernel's own writeback takes over long work.
  */

@@ -19,7 +19,10 @@
 #include "member/member_internal.h"
 #include "pure/base/array.h"
 
-enum { POLL_MS = 500, RETRY_MS = 200, NODE_KEYS_MAX = 128, STOP_WAIT_S = 2 };
+constexpr int POLL_MS = 500;
+constexpr int RETRY_MS = 200;
+constexpr int NODE_KEYS_MAX = 128;
+constexpr int STOP_WAIT_S = 2;
 
 struct member_thread {
     pthread_t thread;

@@ -9,7 +9,7 @@
 #include "member/member_internal.h"
 #include "pure/base/array.h"
 
-#define CHECK_TIME (250 * ATL_MS)
+constexpr atl_ns CHECK_TIME = 250 * ATL_MS;
 
 struct atl_members {
     struct atl_loop *loop;

@@ -14,7 +14,8 @@
 #include "io/loop.h"
 #include "pure/base/error.h"
 
-enum { ATL_MEMBERS_MAX = 128, ATL_MEMBER_LINKS = 2 };
+constexpr int ATL_MEMBERS_MAX = 128;
+constexpr int ATL_MEMBER_LINKS = 2;
 
 struct atl_member {
     uint32_t id;

@@ -28,7 +28,7 @@ bool atl_member_same(const struct atl_membership *one, const struct atl_membersh
  * Applies a report to *now. Pure. After ATL_MEMBER_STALE without an answer, the state is not connected and
  * not quorate. Returns true if *now changed; changed_at and quorate_at are then updated.
  */
-#define ATL_MEMBER_STALE (2 * ATL_SECOND)
+constexpr atl_ns ATL_MEMBER_STALE = 2 * ATL_SECOND;
 bool atl_member_apply(const struct atl_member_report *report, atl_ns clock, struct atl_membership *now);
 
 #endif

@@ -9,7 +9,8 @@
 #include "pure/codec/remote.h"
 #include "pure/formats/url.h"
 
-enum { HEADERS_MAX = 8, HTTP_OK = 200 };
+constexpr int HEADERS_MAX = 8;
+constexpr int HTTP_OK = 200;
 
 struct atl_peer {
     struct atl_http_policy policy;

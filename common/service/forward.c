@@ -12,7 +12,10 @@
 #include "tree/txn_author.h"
 
 /* Users cannot take the last processes, which the services need. */
-enum { RUNNING_MAX = 32, RUNNING_FOR_USERS_MAX = 24, CALLS_MAX = 288, CALLS_OF_USERS_MAX = 256 };
+constexpr int RUNNING_MAX = 32;
+constexpr int RUNNING_FOR_USERS_MAX = 24;
+constexpr int CALLS_MAX = 288;
+constexpr int CALLS_OF_USERS_MAX = 256;
 
 struct call {
     TAILQ_ENTRY(call) link;

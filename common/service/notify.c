@@ -7,7 +7,7 @@
 #include "io/log.h"
 #include "io/wait.h"
 
-enum { TRIES = 10 };
+constexpr int TRIES = 10;
 
 static const struct atl_call_options any_node = {.node = ATL_ANY_NODE};
 

@@ -12,7 +12,7 @@
 #include "io/wait.h"
 #include "pure/codec/pack.h"
 
-enum { RACES_MAX = 20 };
+constexpr int RACES_MAX = 20;
 
 static const struct atl_oneshot_program *this_program; /* the functions of tasks get no user data */
 

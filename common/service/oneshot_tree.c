@@ -9,7 +9,7 @@
 #include "service/oneshot.h"
 #include "tree/txn_author.h"
 
-#define CALL_TIMEOUT (15 * ATL_SECOND)
+constexpr atl_ns CALL_TIMEOUT = 15 * ATL_SECOND;
 
 static enum atl_code open_bus(struct atl_oneshot *call, struct atl_error *err)
 {

@@ -8,7 +8,7 @@
 #include "io/scheduler.h"
 #include "pure/codec/codec.h"
 
-enum { PASS_PERIOD_S = 60 };
+constexpr int PASS_PERIOD_S = 60;
 
 struct periodic_method {
     struct atl_periodic *periodic;

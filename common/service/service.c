@@ -17,7 +17,8 @@
 #include "io/log.h"
 #include "pure/base/number.h"
 
-enum { OPTIONS_MAX = 32, EXIT_USAGE = 2 };
+constexpr int OPTIONS_MAX = 32;
+constexpr int EXIT_USAGE = 2;
 
 /* State of the running program. It outlives the service's modules. */
 struct instance {

@@ -16,8 +16,10 @@
 #include "pure/codec/codec.h"
 #include "pure/storage/worker_error.h"
 
-enum { SILENCE_MS = 10000, REPLY_MAX_BYTES = 32 << 20, READ_BYTES = 64 << 10 };
-#define RESTART_TIMEOUT (3 * ATL_SECOND)
+constexpr int SILENCE_MS = 10000;
+constexpr int REPLY_MAX_BYTES = 32 << 20;
+constexpr int READ_BYTES = 64 << 10;
+constexpr atl_ns RESTART_TIMEOUT = 3 * ATL_SECOND;
 
 int atl_worker_connect(const char *run_dir, const char *name, int type)
 {

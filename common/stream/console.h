@@ -5,8 +5,8 @@
 #include "atoll/console/v1/console.pb-c.h"
 #include "stream/stream.h"
 
-#define ATL_CONSOLE_CHANNEL      "console"
-#define ATL_CONSOLE_CONNECT_TIME (10 * ATL_SECOND)
+#define ATL_CONSOLE_CHANNEL "console"
+constexpr atl_ns ATL_CONSOLE_CONNECT_TIME = 10 * ATL_SECOND;
 
 struct atl_console {
     int fd;                         /* a non-blocking socket; -1: none */

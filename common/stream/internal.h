@@ -8,12 +8,10 @@
 
 /* --- the opening frame --- */
 
-enum {
-    ATL_STREAM_FRAME_HEAD = 6,
-    ATL_STREAM_FRAME_MAX = ATL_STREAM_FRAME_HEAD + ATL_STREAM_TOKEN + ATL_STREAM_CHANNEL_MAX,
-    ATL_STREAM_TAKEN = 0,
-    ATL_STREAM_REFUSED = 1,
-};
+constexpr int ATL_STREAM_FRAME_HEAD = 6;
+constexpr int ATL_STREAM_FRAME_MAX = ATL_STREAM_FRAME_HEAD + ATL_STREAM_TOKEN + ATL_STREAM_CHANNEL_MAX;
+constexpr int ATL_STREAM_TAKEN = 0;
+constexpr int ATL_STREAM_REFUSED = 1;
 enum atl_stream_frame_state { ATL_STREAM_FRAME_SHORT, ATL_STREAM_FRAME_WHOLE, ATL_STREAM_FRAME_BAD };
 
 struct atl_stream_frame {

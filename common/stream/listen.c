@@ -17,8 +17,10 @@
 #include "stream/internal.h"
 #include "stream/tls.h"
 
-enum { HANDSHAKES_MAX = 8, BACKLOG = 16, CERTIFICATE_DAYS = 30 };
-#define HANDSHAKE_TIMEOUT (5 * ATL_SECOND)
+constexpr int HANDSHAKES_MAX = 8;
+constexpr int BACKLOG = 16;
+constexpr int CERTIFICATE_DAYS = 30;
+constexpr atl_ns HANDSHAKE_TIMEOUT = 5 * ATL_SECOND;
 
 /* A connection that is not authenticated yet. */
 struct handshake {

@@ -12,8 +12,10 @@
 #include "io/thread.h"
 #include "stream/internal.h"
 
-enum { BUFFER_SIZE = 1 << 18, RECORDS_SIZE = BUFFER_SIZE + 4096, ABORT_CHECK_MS = 100 };
-#define DRAIN_TIME (10 * ATL_SECOND)
+constexpr int BUFFER_SIZE = 1 << 18;
+constexpr int RECORDS_SIZE = BUFFER_SIZE + 4096;
+constexpr int ABORT_CHECK_MS = 100;
+constexpr atl_ns DRAIN_TIME = 10 * ATL_SECOND;
 
 struct direction {
     uint8_t bytes[BUFFER_SIZE];

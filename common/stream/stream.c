@@ -17,8 +17,11 @@
 #include "tls/context.h"
 
 /* PROBES is a count, the others are seconds. USER_TIMEOUT also applies to a peer that does not read. */
-enum { PROBE_AFTER = 5, PROBE_EACH = 5, PROBES = 5, USER_TIMEOUT = 30 };
-enum { READ_AHEAD = 1 << 16 };           /* OpenSSL moves the rest of this buffer after each record */
+constexpr int PROBE_AFTER = 5;
+constexpr int PROBE_EACH = 5;
+constexpr int PROBES = 5;
+constexpr int USER_TIMEOUT = 30;
+constexpr int READ_AHEAD = 1 << 16;      /* OpenSSL moves the rest of this buffer after each record */
 #define REKEY_BYTES ((uint64_t)64 << 30) /* well below the AES-GCM limit for one key */
 
 void atl_stream_set_socket(int fd)

@@ -28,13 +28,11 @@
 #include "pure/base/base.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_STREAM_TOKEN = 32,
-    ATL_STREAM_FINGERPRINT = 32,
-    ATL_STREAM_CHANNEL_MAX = 64, /* length of a name without the NUL; letters, digits and -_.: */
-    ATL_STREAM_PORT_FIRST = 60000,
-    ATL_STREAM_PORT_LAST = 60999,
-};
+constexpr int ATL_STREAM_TOKEN = 32;
+constexpr int ATL_STREAM_FINGERPRINT = 32;
+constexpr int ATL_STREAM_CHANNEL_MAX = 64; /* length of a name without the NUL; letters, digits and -_.: */
+constexpr int ATL_STREAM_PORT_FIRST = 60000;
+constexpr int ATL_STREAM_PORT_LAST = 60999;
 #define ATL_STREAM_FOREVER INT64_MAX
 
 struct atl_stream;

@@ -23,9 +23,13 @@
 #include "task/standby.h"
 #include "task/unlisted.h"
 
-enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 12, FULL_QUEUES_MAX = 4 };
-#define KEPT_FOR      (7 * 24 * 3600) /* seconds */
-#define RECHECK_DELAY (50 * ATL_MS)
+constexpr int KEPT_MAX = 1000;
+constexpr int RUNNING_DEFAULT = 8;
+constexpr int QUEUE_DEFAULT = 256;
+constexpr int LANES_MAX = 12;
+constexpr int FULL_QUEUES_MAX = 4;
+#define KEPT_FOR (7 * 24 * 3600) /* seconds */
+constexpr atl_ns RECHECK_DELAY = 50 * ATL_MS;
 
 struct lane {
     const char *const *types;

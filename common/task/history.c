@@ -12,7 +12,8 @@
 #include "io/log.h"
 #include "pure/base/array.h"
 
-enum { DAY_S = 24 * 3600, INDEX_MAX = ATL_HISTORY_SEGMENT * (ATL_UPID_MAX + ATL_TASK_EXIT_MAX + 32) };
+constexpr int DAY_S = 24 * 3600;
+constexpr int INDEX_MAX = ATL_HISTORY_SEGMENT * (ATL_UPID_MAX + ATL_TASK_EXIT_MAX + 32);
 
 struct atl_history {
     char *spool;

@@ -11,11 +11,10 @@
 
 #include "task/spool.h"
 
-enum {
-    ATL_HISTORY_DAYS = 31,
-    ATL_HISTORY_MAX = 100000, /* tasks of one agent; beyond it the oldest segment is removed early */
-    ATL_HISTORY_SEGMENT = 1000,
-};
+constexpr int ATL_HISTORY_DAYS = 31;
+constexpr int ATL_HISTORY_MAX =
+    100000; /* tasks of one agent; beyond it the oldest segment is removed early */
+constexpr int ATL_HISTORY_SEGMENT = 1000;
 
 /* --- the agent --- */
 

@@ -6,7 +6,7 @@
 #include "io/process.h"
 #include "pure/codec/pack.h"
 
-enum { PREVIEWS_MAX = 4 }; /* further requests wait, within the limits and deadlines of the bus */
+constexpr int PREVIEWS_MAX = 4; /* further requests wait, within the limits and deadlines of the bus */
 
 struct preview_op { /* in the request's arena */
     struct atl_request *request;

@@ -18,7 +18,7 @@ bool atl_request_is_preview(const struct atl_request *request);
 
 /* --- for common/task --- */
 
-enum { ATL_TASK_ARGV_MAX = 16 };
+constexpr int ATL_TASK_ARGV_MAX = 16;
 /* Writes the arguments of a process for a task of the agent's own program, and returns the agent's loop. */
 struct atl_loop *atl_tasks_preview_argv(const struct atl_tasks *tasks, const char *type,
                                         const char *ret_argv[ATL_TASK_ARGV_MAX]);

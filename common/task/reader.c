@@ -18,7 +18,8 @@
 #include "task/spare.h"
 #include "task/spool.h"
 
-enum { CACHE_SLOTS = 16384, CACHE_MAX = 8192 };
+constexpr int CACHE_SLOTS = 16384;
+constexpr int CACHE_MAX = 8192;
 
 /* The cached result of a finished task, which never changes. */
 struct ended {

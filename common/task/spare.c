@@ -12,7 +12,10 @@
 #include "io/log.h"
 #include "pure/base/base.h"
 
-enum { LOW_BYTES = 8 << 20, LOW_INODES = 64, RESERVE_BYTES = 4 << 20, TASK_BYTES = 64 << 10 };
+constexpr int LOW_BYTES = 8 << 20;
+constexpr int LOW_INODES = 64;
+constexpr int RESERVE_BYTES = 4 << 20;
+constexpr int TASK_BYTES = 64 << 10;
 
 static bool link_spare(const char *spool, const char *dir)
 {

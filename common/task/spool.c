@@ -15,7 +15,7 @@
 #include "io/log.h"
 #include "pure/base/reason.h"
 
-enum { STATUS_MAX = 4096 };
+constexpr int STATUS_MAX = 4096;
 
 static bool join_path(char path[PATH_MAX], const char *dir, const char *name)
 {

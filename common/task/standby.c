@@ -12,12 +12,16 @@
 #include "pure/base/arena.h"
 #include "pure/base/text.h"
 
-enum { CONTROL_FD = 3, FOLDER_ARGUMENT = 2, ARGUMENTS_MAX = 16 }; /* the task's lock replaces CONTROL_FD */
-#define START_DELAY (100 * ATL_MS) /* leaves the processors to the first steps of a task */
-#define SERIES_GAP  (500 * ATL_MS) /* in a series of tasks, the next one may come before that delay ends */
-#define LONG_PAUSE  (30 * ATL_MS)  /* a standby can start in such a pause between two tasks */
-#define IDLE_TIME   ATL_MINUTE
-#define NO_FOLDER   "(standby)"
+/* the task's lock replaces CONTROL_FD */
+constexpr int CONTROL_FD = 3;
+constexpr int FOLDER_ARGUMENT = 2;
+constexpr int ARGUMENTS_MAX = 16;
+constexpr atl_ns START_DELAY = 100 * ATL_MS; /* leaves the processors to the first steps of a task */
+constexpr atl_ns SERIES_GAP =
+    500 * ATL_MS; /* in a series of tasks, the next one may come before that delay ends */
+constexpr atl_ns LONG_PAUSE = 30 * ATL_MS; /* a standby can start in such a pause between two tasks */
+constexpr atl_ns IDLE_TIME = ATL_MINUTE;
+#define NO_FOLDER "(standby)"
 
 struct atl_standby {
     struct atl_loop *loop;

@@ -26,11 +26,10 @@
 #include "pure/base/error.h"
 #include "pure/base/upid.h"
 
-enum {
-    ATL_TASK_LOG_MAX = 16 << 20, /* bytes per log; further lines are dropped, with a warning in the journal */
-    ATL_TASK_LINE_MAX = 4096,    /* bytes of a line */
-    ATL_TASK_EXIT_MAX = 512,
-};
+constexpr int ATL_TASK_LOG_MAX =
+    16 << 20; /* bytes per log; further lines are dropped, with a warning in the journal */
+constexpr int ATL_TASK_LINE_MAX = 4096; /* bytes of a line */
+constexpr int ATL_TASK_EXIT_MAX = 512;
 
 enum atl_task_state { ATL_TASK_QUEUED, ATL_TASK_RUNNING, ATL_TASK_STOPPED };
 

@@ -24,10 +24,12 @@
 #include "task/undone.h"
 #include "task/wait.h"
 
-enum { LOCK_FD = 3, STOP_SECONDS = 10, SPEC_MAX = ATL_BUS_MESSAGE_MAX };
-#define PROGRESS_EVERY   (200 * ATL_MS)
-#define STOP_POLL_PERIOD (100 * ATL_MS)
-#define NODE_RETRY_TIME  (3 * ATL_SECOND) /* how long calls to a silent node are retried */
+constexpr int LOCK_FD = 3;
+constexpr int STOP_SECONDS = 10;
+constexpr int SPEC_MAX = ATL_BUS_MESSAGE_MAX;
+constexpr atl_ns PROGRESS_EVERY = 200 * ATL_MS;
+constexpr atl_ns STOP_POLL_PERIOD = 100 * ATL_MS;
+constexpr atl_ns NODE_RETRY_TIME = 3 * ATL_SECOND; /* how long calls to a silent node are retried */
 
 struct atl_task {
     ProtobufCBinaryData spec; /* these two while its function runs */
@@ -314,7 +316,7 @@ enum atl_code atl_task_call(struct atl_task *task, const struct atl_rpc *rpc, co
 
 /* --- notes --- */
 
-enum { NOTE_MAX = 1 << 20 };
+constexpr int NOTE_MAX = 1 << 20;
 
 void atl_task_refuse_parameter(struct atl_task *task, const char *name, const char *text)
 {

@@ -14,7 +14,8 @@
 #include "bus/internal.h"
 #include "bus_contract.h"
 
-enum { RIG_NODES = 4, RIG_KEYS = 4 };
+constexpr int RIG_NODES = 4;
+constexpr int RIG_KEYS = 4;
 
 struct rig_node {
     char name[16];

@@ -285,7 +285,8 @@ static void users_and_tokens_end(void **)
 /* --- all small cases against a slow reading of the manual
  * --------------------------------------------------- */
 
-enum { PATHS = 3, ROLES = 3 };
+constexpr int PATHS = 3;
+constexpr int ROLES = 3;
 static const char *const case_paths[PATHS] = {"/", "/vms", "/vms/1"};
 static const char *const case_roles[ROLES] = {"PVEVMUser", "PVEAuditor", "NoAccess"};
 
@@ -321,7 +322,8 @@ static void append_rule(struct atl_buf *text, size_t path, const char *who, unsi
 
 static void all_small_cases_agree_with_a_slow_reading(void **)
 {
-    enum { CHOICES = 2 * ROLES + 1, CASES = CHOICES * CHOICES * CHOICES * CHOICES * CHOICES * CHOICES };
+    constexpr int CHOICES = 2 * ROLES + 1;
+    constexpr int CASES = CHOICES * CHOICES * CHOICES * CHOICES * CHOICES * CHOICES;
     static const char people[] = UG;
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
     for (unsigned int n = 0; n < CASES;

@@ -6,7 +6,8 @@
 
 #include "bus/internal.h"
 
-enum { EVENTS_MAX = 20000, PADDING = 600 };
+constexpr int EVENTS_MAX = 20000;
+constexpr int PADDING = 600;
 
 struct got {
     size_t count;

@@ -23,7 +23,12 @@ static void sim_timer_free(struct atl_timer *timer);
 #define atl_timer_free  sim_timer_free
 #include "bus/subscribe.c" /* NOLINT(bugprone-suspicious-include): tests its static functions */
 
-enum { KINDS = 3, HISTORY = 4096, EPOCHS = 8, RING = 24, SEEDS = 400, STEPS = 400 };
+constexpr int KINDS = 3;
+constexpr int HISTORY = 4096;
+constexpr int EPOCHS = 8;
+constexpr int RING = 24;
+constexpr int SEEDS = 400;
+constexpr int STEPS = 400;
 
 static const char *const kinds[KINDS] = {"guest", "volume", "tick"};
 

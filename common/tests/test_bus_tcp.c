@@ -5,7 +5,7 @@
 #include <arpa/inet.h>
 #include <sys/stat.h>
 
-enum { HELD_MAX = 1024 };
+constexpr int HELD_MAX = 1024;
 
 struct fixture {
     struct rig rig;

@@ -1,7 +1,7 @@
 /* Events between nodes: delivery, replay of gaps, and no delivery to removed nodes. */
 #include "bus_rig.h"
 
-enum { SEEN_MAX = 256 };
+constexpr int SEEN_MAX = 256;
 
 struct seen {
     struct fixture *f;

@@ -8,7 +8,8 @@
 #include "pure/codec/codec_fields.h"
 #include "pure/formats/format.h"
 
-enum { ROUNDS = 400, DEPTH = 3 };
+constexpr int ROUNDS = 400;
+constexpr int DEPTH = 3;
 
 /* The restrictions of a format. */
 struct limits {

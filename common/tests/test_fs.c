@@ -12,7 +12,7 @@
 #include "io/fs.h"
 #include "io/random.h"
 
-enum { EXIT_NO_NAMESPACE = 77 };
+constexpr int EXIT_NO_NAMESPACE = 77;
 
 static void check_and_remove(const char *path, const char *expected, mode_t mode)
 {

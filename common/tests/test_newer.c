@@ -31,7 +31,7 @@ static void unknown_fields_are_found_at_any_depth(void **)
 
 static void messages_in_messages_end_somewhere(void **)
 {
-    enum { MANY = 20 };
+    constexpr int MANY = 20;
     Atoll__Test__V1__Row rows[MANY];
     Atoll__Test__V1__Row *members[MANY];
     char path[ATL_NEWER_MAX];

@@ -7,8 +7,8 @@
 #include "tree/txn.h"
 
 /* More refusals than a caller can collect during ATL_QUORUM_GRACE. The answer after them is ATL_E_EXISTS. */
-enum { REFUSALS = 25 };
-#define DEADLINE (50 * ATL_SECOND)
+constexpr int REFUSALS = 25;
+constexpr atl_ns DEADLINE = 50 * ATL_SECOND;
 
 static bool store_restarts;
 

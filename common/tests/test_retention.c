@@ -7,7 +7,9 @@
 #include "pure/storage/archive_name.h"
 #include "pure/storage/retention.h"
 
-enum { HOUR = 3600, DAY = 86400, BACKUPS_MAX = 100 };
+constexpr int HOUR = 3600;
+constexpr int DAY = 86400;
+constexpr int BACKUPS_MAX = 100;
 
 static int64_t at(int year, int month, int day, int hour)
 {

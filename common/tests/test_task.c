@@ -515,7 +515,7 @@ static void assert_list(struct fixture *f, struct atl_upid_filter filter, size_t
     assert_string_equal(infos[0].upid, first);
 }
 
-enum { DAY_S = 24 * 3600 };
+constexpr int DAY_S = 24 * 3600;
 static const char ended_well[] = "state stopped\nended 1\nexit OK\n";
 
 static void a_month_of_tasks_is_kept_with_results_and_logs(void **state)

@@ -14,7 +14,9 @@
 #include "pure/base/buf.h"
 #include "pure/formats/ip.h"
 
-enum { DAYS = 3650, NAME_MAX_BYTES = 64, SERIAL_BITS = 127 };
+constexpr int DAYS = 3650;
+constexpr int NAME_MAX_BYTES = 64;
+constexpr int SERIAL_BITS = 127;
 
 bool atl_cert_fingerprint(const X509 *cert, char ret_text[ATL_CERT_FINGERPRINT_SIZE])
 {

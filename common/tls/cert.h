@@ -8,7 +8,7 @@
 
 #include "pure/base/error.h"
 
-enum { ATL_CERT_FINGERPRINT_SIZE = 32 * 3 };
+constexpr int ATL_CERT_FINGERPRINT_SIZE = 32 * 3;
 
 /* Writes the SHA-256 of a certificate as AA:BB:... Returns false if the certificate is NULL or broken. */
 ATL_MUST_CHECK bool atl_cert_fingerprint(const X509 *cert, char ret_text[ATL_CERT_FINGERPRINT_SIZE]);

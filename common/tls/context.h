@@ -16,7 +16,7 @@ struct atl_tls_options {
 };
 
 /* OpenSSL moves the rest of its read buffer after each record, so this size holds only two. */
-enum { ATL_TLS_TWO_RECORDS = 34 << 10 };
+constexpr int ATL_TLS_TWO_RECORDS = 34 << 10;
 
 /* Returns a context that checks no certificate yet. Free it with SSL_CTX_free(). */
 SSL_CTX *atl_tls_context_new(const struct atl_tls_options *options);

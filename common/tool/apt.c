@@ -10,12 +10,12 @@
 #include "pure/base/text.h"
 #include "tool/unit.h"
 
-#define QUERY_TIMEOUT (50 * ATL_SECOND)
+constexpr atl_ns QUERY_TIMEOUT = 50 * ATL_SECOND;
 #define NO_QUESTIONS  "DEBIAN_FRONTEND=noninteractive"
 #define SHOW_PROGRESS "-oAPT::Status-Fd=1"
 #define WAIT_FOR_DPKG "-oDPkg::Lock::Timeout=300"
 
-enum { LINE_MAX_BYTES = 4096 };
+constexpr int LINE_MAX_BYTES = 4096;
 
 const char *const atl_apt_interactive_upgrade[] = {"/usr/bin/apt-get", "dist-upgrade", NULL};
 

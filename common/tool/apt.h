@@ -29,7 +29,7 @@ ATL_MUST_CHECK enum atl_code atl_apt_list_offers(const char *package, struct atl
 /* --- changes. Errors: ATL_E_STATE with APT's first error; ATL_E_CANCELLED; ATL_E_ABSENT; ATL_E_IO. --- */
 
 /* A change waits so long for the locks of another APT. */
-#define ATL_APT_LOCK_TIMEOUT (300 * ATL_SECOND)
+constexpr atl_ns ATL_APT_LOCK_TIMEOUT = 300 * ATL_SECOND;
 
 struct atl_apt {
     atl_ns timeout;            /* of one run of apt-get */

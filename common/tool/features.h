@@ -32,7 +32,7 @@ enum atl_feature {
 /* This package has the program that a fence device names. */
 #define ATL_FENCE_PACKAGE "fence-agents"
 
-enum { ATL_FEATURE_PACKAGES_MAX = 2 };
+constexpr int ATL_FEATURE_PACKAGES_MAX = 2;
 
 /* settings may be NULL. */
 enum atl_feature atl_feature_of_storage(const char *type, const Atoll__Storage__V1__Config *settings);

@@ -23,7 +23,7 @@ enum atl_qemu_img_command {
 };
 
 /* The exit status of a check that has found only leaked clusters, which do no harm. */
-enum { ATL_IMG_ONLY_LEAKS = 3 };
+constexpr int ATL_IMG_ONLY_LEAKS = 3;
 
 /* All texts are borrowed. A command ignores the fields that do not name it. */
 struct atl_qemu_img {

@@ -11,7 +11,7 @@
 #include "io/fs.h"
 #include "pure/formats/json_read.h"
 
-enum { ANSWER_MAX_BYTES = 8 << 20 };
+constexpr int ANSWER_MAX_BYTES = 8 << 20;
 
 char *atl_qmp_format(const char *command, struct json_object *arguments)
 {

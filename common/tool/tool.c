@@ -8,7 +8,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { NOT_FOUND = 127 };
+constexpr int NOT_FOUND = 127;
 
 void atl_argv_add(struct atl_argv *words, const char *const *more, size_t count)
 {

@@ -11,7 +11,7 @@
 #include "io/process.h"
 #include "pure/base/arena.h"
 
-enum { ATL_TOOL_GRANTS_MAX = 2 };
+constexpr int ATL_TOOL_GRANTS_MAX = 2;
 
 /* A file that a confined program may open. */
 struct atl_tool_grant {

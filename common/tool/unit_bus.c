@@ -9,7 +9,8 @@
 #define ROOT_PATH   "/org/freedesktop/systemd1"
 #define BUS_AT_EXIT ATL_CLEANUP(sd_bus_flush_close_unrefp)
 
-enum { CALL_TIMEOUT_US = 10000000, POLL_US = 200000 };
+constexpr int CALL_TIMEOUT_US = 10000000;
+constexpr int POLL_US = 200000;
 
 static int open_bus(sd_bus **ret_bus)
 {

@@ -11,7 +11,11 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
-enum { NODES_MAX = 64, KEYS_PER_NODE = 4, VERIFIED_SLOTS = 4096, SUBJECT_SLOTS = 1024, HASH_SIZE = 32 };
+constexpr int NODES_MAX = 64;
+constexpr int KEYS_PER_NODE = 4;
+constexpr int VERIFIED_SLOTS = 4096;
+constexpr int SUBJECT_SLOTS = 1024;
+constexpr int HASH_SIZE = 32;
 
 #define KEY_FOLDER ".state/key/"
 
@@ -339,7 +343,7 @@ static enum atl_code find_subject(struct atl_authorizer *authorizer, const char 
     }
     /* Subjects that lose their slot stay in the arena until user.cfg changes: do not let that grow for ever.
      */
-    enum { ARENA_BYTES_MAX = 64 << 20 };
+    constexpr int ARENA_BYTES_MAX = 64 << 20;
     if (authorizer->arena.used_bytes - authorizer->acl_bytes > ARENA_BYTES_MAX) {
         struct atl_buf text ATL_BUF_AT_EXIT = {0};
         atl_acl_write(authorizer->acl, &text);

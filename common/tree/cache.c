@@ -14,9 +14,11 @@
 #include "pure/config/files.h"
 #include "tree/cache_text.h"
 
-enum { PREFIXES_MAX = 32, HOOKS_MAX = 16, WAIT_MS = 25000 };
-#define RETRY_FIRST (20 * ATL_MS)
-#define RETRY_LAST  (500 * ATL_MS)
+constexpr int PREFIXES_MAX = 32;
+constexpr int HOOKS_MAX = 16;
+constexpr int WAIT_MS = 25000;
+constexpr atl_ns RETRY_FIRST = 20 * ATL_MS;
+constexpr atl_ns RETRY_LAST = 500 * ATL_MS;
 
 struct entry {
     struct atl_file file;

@@ -7,7 +7,7 @@
 #include "atoll/store/v1/directory.msg.h"
 #include "io/log.h"
 
-#define ANNOUNCE_AGAIN (2 * ATL_SECOND)
+constexpr atl_ns ANNOUNCE_AGAIN = 2 * ATL_SECOND;
 
 struct atl_follower {
     struct atl_bus *bus;

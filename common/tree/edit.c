@@ -8,8 +8,8 @@
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 
-enum { TRIES_MAX = 20 };
-#define RETRY_DELAY (50 * ATL_MS)
+constexpr int TRIES_MAX = 20;
+constexpr atl_ns RETRY_DELAY = 50 * ATL_MS;
 
 struct edit_op {
     struct atl_edit edit;

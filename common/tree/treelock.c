@@ -12,8 +12,8 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-#define RETRY_AFTER (50 * ATL_MS)
-#define WAIT_SLICE  (20 * ATL_SECOND) /* one call waits that long at most */
+constexpr atl_ns RETRY_AFTER = 50 * ATL_MS;
+constexpr atl_ns WAIT_SLICE = 20 * ATL_SECOND; /* one call waits that long at most */
 
 struct acquire_op {
     struct atl_bus *bus;

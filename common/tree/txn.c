@@ -13,8 +13,8 @@
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 
-#define DEADLINE_DEFAULT (30 * ATL_SECOND)
-#define RETRY_AFTER      (50 * ATL_MS)
+constexpr atl_ns DEADLINE_DEFAULT = 30 * ATL_SECOND;
+constexpr atl_ns RETRY_AFTER = 50 * ATL_MS;
 
 void atl_txn_init(struct atl_txn *txn)
 {

@@ -4,7 +4,8 @@
 
 #include "tree/cache.h"
 
-enum { ATL_TXN_OPERATIONS = 100, ATL_TXN_COMPARES = 100 };
+constexpr int ATL_TXN_OPERATIONS = 100;
+constexpr int ATL_TXN_COMPARES = 100;
 
 typedef void atl_txn_warning_fn(const char *text, void *user);
 
@@ -24,9 +25,9 @@ struct atl_txn {
 };
 
 /* A change is refused when the quorum is missing for this long. An election of etcd takes less. */
-#define ATL_QUORUM_GRACE ATL_SECOND
+constexpr atl_ns ATL_QUORUM_GRACE = ATL_SECOND;
 
-#define ATL_TXN_AT_EXIT  ATL_CLEANUP(atl_txn_done)
+#define ATL_TXN_AT_EXIT ATL_CLEANUP(atl_txn_done)
 void atl_txn_init(struct atl_txn *txn);
 void atl_txn_done(struct atl_txn *txn);
 

@@ -9,9 +9,9 @@
 #include "pure/codec/preview.h"
 #include "pure/formats/url.h"
 
-#define RECORD_DEADLINE (10 * ATL_SECOND)
+constexpr atl_ns RECORD_DEADLINE = 10 * ATL_SECOND;
 
-enum { RECORDS_MAX = 1024 };
+constexpr int RECORDS_MAX = 1024;
 
 /* Copies text with every byte that is not visible ASCII replaced: it comes from outside. */
 static const char *sanitize_text(const char *text, char *to, size_t size)

@@ -8,7 +8,7 @@
 #include "gateway.h"
 #include "pure/base/text.h"
 
-enum { RENEW_BEFORE = 20 }; /* renew an assertion this many seconds before it expires */
+constexpr int RENEW_BEFORE = 20; /* renew an assertion this many seconds before it expires */
 
 static void hash_secret(const char *first, const char *text, uint8_t ret[GATEWAY_DIGEST_SIZE])
 {

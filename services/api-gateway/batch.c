@@ -5,7 +5,7 @@
 #include "core/batch.h"
 #include "gateway.h"
 
-enum { ANSWERS_MAX_BYTES = 8 << 20 };
+constexpr int ANSWERS_MAX_BYTES = 8 << 20;
 
 struct gateway_batch {
     struct gateway_commands commands;

@@ -8,9 +8,9 @@
 #include "pure/base/fnv.h"
 #include "tls/cert.h"
 
-enum { TRIES = 5 };
+constexpr int TRIES = 5;
 
-#define PERIOD ATL_SECOND
+constexpr atl_ns PERIOD = ATL_SECOND;
 
 /* Changes with the file's content, owner and mode. */
 static uint64_t mix_file(uint64_t stamp, const char *path)

@@ -8,8 +8,8 @@
 #include "io/log.h"
 #include "pure/base/array.h"
 
-#define POLL_INTERVAL       ATL_SECOND
-#define STANDALONE_INTERVAL (5 * ATL_SECOND)
+constexpr atl_ns POLL_INTERVAL = ATL_SECOND;
+constexpr atl_ns STANDALONE_INTERVAL = 5 * ATL_SECOND;
 
 struct gateway_cluster {
     struct atl_bus *bus;

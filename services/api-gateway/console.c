@@ -15,8 +15,11 @@
 #include "pure/formats/websocket.h"
 #include "stream/console.h"
 
-enum { PIECE = 28 << 10, CONTROL_QUEUE_MAX = 64 << 10 };
-enum { CLOSE_NORMAL = 1000, CLOSE_PROTOCOL = 1002, CLOSE_BROKEN = 1011 };
+constexpr int PIECE = 28 << 10;
+constexpr int CONTROL_QUEUE_MAX = 64 << 10;
+constexpr int CLOSE_NORMAL = 1000;
+constexpr int CLOSE_PROTOCOL = 1002;
+constexpr int CLOSE_BROKEN = 1011;
 
 #define PING_PERIOD                                                                                          \
     (20 * ATL_SECOND) /* keeps proxies from closing an idle connection, and finds dead ones                  \

@@ -8,7 +8,10 @@
 #include "io/fs.h"
 #include "io/log.h"
 
-enum { OPENAPI_MAX = 16 << 20, FILES_MAX = 512, PART_BYTES_MAX = 32 << 20, MANUAL_DEPTH = 3 };
+constexpr int OPENAPI_MAX = 16 << 20;
+constexpr int FILES_MAX = 512;
+constexpr int PART_BYTES_MAX = 32 << 20;
+constexpr int MANUAL_DEPTH = 3;
 
 static const char text_type[] = "text/plain;charset=UTF-8";
 

@@ -13,7 +13,7 @@
 #include "pure/formats/url.h"
 #include "stream/console.h"
 
-enum { PIECE = 28 << 10 };
+constexpr int PIECE = 28 << 10;
 
 struct gateway_download {
     struct gateway_call *call;

@@ -9,16 +9,14 @@
 #include "atoll/store/v1/identity.msg.h"
 #include "gateway.h"
 
-enum {
-    STREAMS_MAX = 1024,
-    STREAMS_PER_USER = 256,
-    WAIT_S = 15,       /* also the interval of the comments on an idle stream */
-    FAILURES_MAX = 20, /* in a row; then the client should know that it gets no events */
-    SINCE_SIZE = 80,
-};
+constexpr int STREAMS_MAX = 1024;
+constexpr int STREAMS_PER_USER = 256;
+constexpr int WAIT_S = 15;       /* also the interval of the comments on an idle stream */
+constexpr int FAILURES_MAX = 20; /* in a row; then the client should know that it gets no events */
+constexpr int SINCE_SIZE = 80;
 
-#define RETRY_DELAY     ATL_SECOND
-#define AUTHENTICATE_IN ATL_MINUTE /* finds an expired ticket, and renews the assertion in time */
+constexpr atl_ns RETRY_DELAY = ATL_SECOND;
+constexpr atl_ns AUTHENTICATE_IN = ATL_MINUTE; /* finds an expired ticket, and renews the assertion in time */
 
 /* Lives in the arena of its request. It waits for one thing at a time: a call, a timer or the client. */
 struct gateway_event_stream {

@@ -10,7 +10,8 @@
 #include "pure/formats/json_read.h"
 #include "stream/console.h"
 
-enum { UPLOAD_ANSWER_MAX = 2 << 20, CODES_MAX = 64 };
+constexpr int UPLOAD_ANSWER_MAX = 2 << 20;
+constexpr int CODES_MAX = 64;
 
 /* The body of an upload goes unread to a socket of site-agent, which answers there. */
 struct gateway_forwarded_upload {

@@ -18,7 +18,7 @@
 #include "http/server.h"
 #include "pure/base/throttle.h"
 
-enum { GATEWAY_LANE_BUCKETS = 1021 };
+constexpr int GATEWAY_LANE_BUCKETS = 1021;
 
 struct gateway_options {
     struct atl_loop *loop;

@@ -7,10 +7,10 @@
 #include "gateway.h"
 #include "pure/base/fnv.h"
 
-#define POLL_INTERVAL (10 * ATL_MS)
-#define WAIT_MAX      ATL_MINUTE
+constexpr atl_ns POLL_INTERVAL = 10 * ATL_MS;
+constexpr atl_ns WAIT_MAX = ATL_MINUTE;
 
-enum { REALM_LANES = 251 };
+constexpr int REALM_LANES = 251;
 
 struct gateway_lane {
     struct gateway *gateway;

@@ -14,7 +14,7 @@
 #include "spice.h"
 #include "tls/cert.h"
 
-#define DRAIN_TIME (5 * ATL_SECOND) /* time for requests in flight when the gateway stops */
+constexpr atl_ns DRAIN_TIME = 5 * ATL_SECOND; /* time for requests in flight when the gateway stops */
 
 static const char *listen_at = "[::]:8006";
 static const char *spice_at;  /* default: see open_spice() */

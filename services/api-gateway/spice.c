@@ -14,10 +14,13 @@
 #include "pure/access/console_ticket.h"
 #include "stream/console.h"
 
-enum { TUNNELS_MAX = 1024, WAITING_MAX = 64, PIECE = 32 << 10, KEEPALIVE_SECONDS = 60 };
+constexpr int TUNNELS_MAX = 1024;
+constexpr int WAITING_MAX = 64;
+constexpr int PIECE = 32 << 10;
+constexpr int KEEPALIVE_SECONDS = 60;
 
-#define HEAD_TIME    (10 * ATL_SECOND)
-#define ACCEPT_PAUSE ATL_SECOND
+constexpr atl_ns HEAD_TIME = 10 * ATL_SECOND;
+constexpr atl_ns ACCEPT_PAUSE = ATL_SECOND;
 
 struct tunnel_end {
     int fd; /* borrowed */

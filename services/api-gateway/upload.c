@@ -16,12 +16,14 @@
 #include "pure/base/text.h"
 #include "stream/stream.h"
 
-enum { LINE_MAX_BYTES = 600, FIELDS_MAX = GATEWAY_PARTS_MAX + 2, RELAYS_MAX = 64 };
+constexpr int LINE_MAX_BYTES = 600;
+constexpr int FIELDS_MAX = GATEWAY_PARTS_MAX + 2;
+constexpr int RELAYS_MAX = 64;
 
-#define STALL_TIME   (60 * ATL_SECOND)  /* limit while the agent accepts no data */
-#define ACK_TIME     (600 * ATL_SECOND) /* limit for the agent to flush the file to disk */
-#define CHECK_TIME   (5 * ATL_SECOND)
-#define CONNECT_TIME (10 * ATL_SECOND) /* limit for connecting to another node's agent */
+constexpr atl_ns STALL_TIME = 60 * ATL_SECOND; /* limit while the agent accepts no data */
+constexpr atl_ns ACK_TIME = 600 * ATL_SECOND;  /* limit for the agent to flush the file to disk */
+constexpr atl_ns CHECK_TIME = 5 * ATL_SECOND;
+constexpr atl_ns CONNECT_TIME = 10 * ATL_SECOND; /* limit for connecting to another node's agent */
 
 enum upload_state {
     UPLOAD_WAITING, /* for the login, for the offer, or for the socket */

@@ -18,7 +18,8 @@ static const struct backup_module *const modules[] = {
 };
 static_assert(ATL_COUNT(modules) <= BACKUP_MODULES_MAX, "room for all modules");
 
-enum { TASK_TYPES_MAX = 32, TASKS_RUNNING_MAX = 32 };
+constexpr int TASK_TYPES_MAX = 32;
+constexpr int TASKS_RUNNING_MAX = 32;
 
 /* Most of these tasks wait for their turn, and must not hold the slots of stores and replication. */
 static const char *const backup_tasks[] = {"vzdump", NULL};

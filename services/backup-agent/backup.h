@@ -16,7 +16,7 @@
 #include "tree/cache.h"
 #include "tree/edit.h"
 
-enum { BACKUP_MODULES_MAX = 4 };
+constexpr int BACKUP_MODULES_MAX = 4;
 
 struct backup_module;
 

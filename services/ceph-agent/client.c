@@ -8,7 +8,7 @@
 #include "pure/formats/lines.h"
 #include "service/worker_client.h"
 
-#define STORAGE_AGENT_TIMEOUT (90 * ATL_SECOND)
+constexpr atl_ns STORAGE_AGENT_TIMEOUT = 90 * ATL_SECOND;
 
 void ceph_client_done(struct ceph_client *ceph)
 {

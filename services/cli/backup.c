@@ -20,7 +20,7 @@
 #include "pure/base/array.h"
 #include "pure/base/number.h"
 
-enum { BLOCK_BYTES = 1 << 20 };
+constexpr int BLOCK_BYTES = 1 << 20;
 
 /* Static, because a signal handler removes them. */
 static char folder[PATH_MAX];

@@ -20,7 +20,9 @@
 #define zsys_set_logstream ATL_LAZY(LIBCZMQ, zsys_set_logstream)
 /* NOLINTEND(readability-identifier-naming) */
 
-enum { KEY_BYTES = 32, KEY_TEXT_LENGTH = 40, CERTIFICATE_MAX = 65536 };
+constexpr int KEY_BYTES = 32;
+constexpr int KEY_TEXT_LENGTH = 40;
+constexpr int CERTIFICATE_MAX = 65536;
 
 /* The files that --save-cert writes. Without a new key pair, it writes only the first. */
 enum file { SERVER_FILE, PUBLIC_FILE, SECRET_FILE, FILES };

@@ -9,7 +9,7 @@
 #include "http/websocket.h"
 #include "stream/console.h"
 
-enum { PIECE = 16384 };
+constexpr int PIECE = 16384;
 
 static void remove_bytes(struct atl_buf *buf, size_t count)
 {

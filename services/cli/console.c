@@ -14,13 +14,11 @@
 #include "cli.h"
 #include "io/fs.h"
 
-enum {
-    PIECE = 4096,
-    DETACH_KEY = 0x1d /* Ctrl+] */,
-    PROMPT_MS = 5000,
-    QUIET_MS = 2000,
-    KEEP_ALIVE_MS = 30000
-};
+constexpr int PIECE = 4096;
+constexpr int DETACH_KEY = 0x1d; /* Ctrl+] */
+, constexpr int PROMPT_MS = 5000;
+constexpr int QUIET_MS = 2000;
+constexpr int KEEP_ALIVE_MS = 30000;
 
 struct terminal {
     struct cli_channel channel;

@@ -23,8 +23,12 @@
 #include "pure/base/text.h"
 #include "tool/lxc.h"
 
-enum { STREAMS = 3, ATTACH_LIMIT_S = 10, CONFIG_MAX_BYTES = 1 << 20 };
-enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, SIGNAL_EXIT_BASE = 128 };
+constexpr int STREAMS = 3;
+constexpr int ATTACH_LIMIT_S = 10;
+constexpr int CONFIG_MAX_BYTES = 1 << 20;
+constexpr int EXIT_NOT_EXECUTABLE = 126;
+constexpr int EXIT_NOT_FOUND = 127;
+constexpr int SIGNAL_EXIT_BASE = 128;
 
 int cli_container_open_init(const struct cli_args *args, const char *entrance, struct atl_arena *arena,
                             struct atl_error *err)

@@ -26,7 +26,8 @@
 #include "io/descriptors.h"
 #include "io/fs.h"
 
-enum { BLOCK_BYTES = 1 << 20, ACCOUNTS_BYTES_MAX = 16 << 20 };
+constexpr int BLOCK_BYTES = 1 << 20;
+constexpr int ACCOUNTS_BYTES_MAX = 16 << 20;
 
 #define UNCHANGED UINT32_MAX
 

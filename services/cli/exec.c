@@ -9,7 +9,8 @@
 #include "io/wait.h"
 #include "pure/base/backoff.h"
 
-enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 500 };
+constexpr int PAUSE_MIN_MS = 20;
+constexpr int PAUSE_MAX_MS = 500;
 
 static enum atl_code add_input(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
 {

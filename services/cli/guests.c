@@ -13,7 +13,7 @@
 #include "pure/codec/preview.h"
 #include "pure/formats/json_read.h"
 
-enum { TASKS_AT_ONCE = 4 };
+constexpr int TASKS_AT_ONCE = 4;
 
 static enum atl_code fetch_rows(const struct cli_transport *transport, const struct atl_rpc *rpc,
                                 json_object **ret_rows, struct atl_error *err)

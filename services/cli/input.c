@@ -14,7 +14,7 @@
 #include "pure/formats/base64.h"
 #include "pure/formats/ssh_keys.h"
 
-enum { INPUT_BYTES_MAX = 8 << 20 };
+constexpr int INPUT_BYTES_MAX = 8 << 20;
 
 const char *cli_input_name(const char *path)
 {

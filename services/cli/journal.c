@@ -8,7 +8,7 @@
 #include "io/wait.h"
 #include "pure/codec/codec.h"
 
-enum { CURSOR_MAX = 513 };
+constexpr int CURSOR_MAX = 513;
 
 bool cli_journal_handles(const struct cli_args *args)
 {

@@ -19,8 +19,9 @@
 #include "pure/codec/json_write.h"
 #include "pure/formats/json_read.h"
 
-enum { ID_TRIES = 64, PASSWORD_LENGTH = 16 };
-#define ADDRESS_TIMEOUT (3 * ATL_MINUTE)
+constexpr int ID_TRIES = 64;
+constexpr int PASSWORD_LENGTH = 16;
+constexpr atl_ns ADDRESS_TIMEOUT = 3 * ATL_MINUTE;
 
 struct launch {
     struct cli_args *args;

@@ -13,7 +13,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
-enum { TIMEOUT_US = 450 * 1000 }; /* longest acceptable delay after a key press */
+constexpr int TIMEOUT_US = 450 * 1000; /* longest acceptable delay after a key press */
 
 static void on_timeout(int)
 {

@@ -38,7 +38,7 @@ struct local {
     int64_t expires_at; /* of the assertion */
 };
 
-enum { RENEW_BEFORE_S = 120 };
+constexpr int RENEW_BEFORE_S = 120;
 
 static void local_close(void *self)
 {

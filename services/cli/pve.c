@@ -17,7 +17,8 @@
 #include "pure/base/number.h"
 #include "pure/formats/base64.h"
 
-enum { PART_BYTES = 120 << 10, SOURCE_BYTES_MAX = 256 << 20 };
+constexpr int PART_BYTES = 120 << 10;
+constexpr int SOURCE_BYTES_MAX = 256 << 20;
 
 struct pve_op {
     struct cli_args *args;

@@ -12,8 +12,8 @@
 #include "pure/base/text.h"
 #include "pure/formats/url.h"
 
-enum { ANSWER_MAX = 64 << 20 };
-#define CONNECT_TIMEOUT (10 * ATL_SECOND)
+constexpr int ANSWER_MAX = 64 << 20;
+constexpr atl_ns CONNECT_TIMEOUT = 10 * ATL_SECOND;
 
 struct remote {
     struct atl_http_policy policy;

@@ -15,7 +15,7 @@
 #include "io/fs.h"
 #include "pure/formats/lines.h"
 
-enum { UNATTENDED_ROUNDS_MAX = 32 };
+constexpr int UNATTENDED_ROUNDS_MAX = 32;
 
 static enum atl_code fetch_file(const struct cli_args *args, const ProtobufCMessage *input,
                                 struct atl_arena *arena, const Atoll__Store__V1__File **ret_file,

@@ -18,8 +18,11 @@
 #include "pure/base/text.h"
 #include "stream/stream.h"
 
-enum { CHUNK = 256 << 10, STALL_S = 60, ACK_S = 600, LINE_SIZE = 601 };
-#define CONNECT_TIMEOUT (20 * ATL_SECOND)
+constexpr int CHUNK = 256 << 10;
+constexpr int STALL_S = 60;
+constexpr int ACK_S = 600;
+constexpr int LINE_SIZE = 601;
+constexpr atl_ns CONNECT_TIMEOUT = 20 * ATL_SECOND;
 
 enum atl_code cli_file_open(const struct atl_param *params, size_t count, struct cli_file *ret_file,
                             struct atl_error *err)

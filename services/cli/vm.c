@@ -7,7 +7,7 @@
 #include "cli.h"
 #include "io/wait.h"
 
-enum { PAUSE_MS = 250 };
+constexpr int PAUSE_MS = 250;
 
 enum atl_code cli_vm_wait(struct cli_args *args, const struct cli_transport *transport,
                           struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)

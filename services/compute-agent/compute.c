@@ -60,7 +60,7 @@ static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts
 
 #define CLEANUP "-cleanup"
 
-enum { TASK_TYPES_MAX = 192 };
+constexpr int TASK_TYPES_MAX = 192;
 
 /* Tasks that stop a guest's writes or free space. They must start when the disk is full. */
 static const char *const urgent_tasks[] = {
@@ -69,7 +69,7 @@ static const char *const urgent_tasks[] = {
     "suspendall", "qmconfig-cleanup", "binempty",  "binsettle", NULL};
 
 /* Tasks that move data take long, and all types that no lane names count as such. */
-enum { DATA_TASKS_MAX = 64 };
+constexpr int DATA_TASKS_MAX = 64;
 static const char *const quick_tasks[] = {
     "qmstop",    "qmstopped", "qmreset",   "qmpause",          "qmresume", "qmconfig",  "vzstop",
     "vzsuspend", "vzresume",  "vzhotplug", "qmconfig-cleanup", "qmusb",    "qmefikeys", NULL};
@@ -361,7 +361,7 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
 
 uint32_t compute_max_workers(const struct compute_agent *compute)
 {
-    enum { WORKERS_DEFAULT = 4 };
+    constexpr int WORKERS_DEFAULT = 4;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const unsigned long workers = strtoul(compute_datacenter(compute, "max_workers", &arena) ?: "", NULL, 10);
     if (workers == 0)
@@ -377,7 +377,7 @@ bool compute_task_succeeded(const struct atl_task_info *info)
 void compute_task_pass_warnings(const struct compute_agent *compute, const char *upid,
                                 struct atl_request *request)
 {
-    enum { LINES_MAX = 1000 };
+    constexpr int LINES_MAX = 1000;
     struct atl_task_log_part log = {.limit = LINES_MAX};
     if (atl_task_read_log(compute->reader, upid, atl_request_arena(request), &log, NULL) != ATL_OK)
         return; /* the exit status still tells the result */
@@ -411,7 +411,7 @@ const char *compute_task_handover_id(uint32_t vmid, const char *disk, uint32_t t
 bool compute_task_newest(const struct compute_agent *compute, const char *type, uint32_t vmid,
                          struct atl_task_info *ret_info)
 {
-    enum { SAME_SECOND_MAX = 32 };
+    constexpr int SAME_SECOND_MAX = 32;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char id[16];
     struct atl_task_info *infos = NULL;
@@ -429,7 +429,7 @@ bool compute_task_newest(const struct compute_agent *compute, const char *type, 
 const ProtobufCMessage *compute_task_spec(const struct compute_agent *compute, const char *upid,
                                           const struct atl_message *type, struct atl_arena *arena)
 {
-    enum { SPEC_MAX = 1 << 20 };
+    constexpr int SPEC_MAX = 1 << 20;
     ATL_FREE_AT_EXIT char *path =
         atl_format("%s/tasks/compute-agent/%s/spec", compute->options.state_dir, upid);
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
@@ -470,7 +470,7 @@ int64_t compute_boot_clock_to_wall_s(int64_t boot_clock_s)
 
 char *compute_read_optional_file(const char *path, struct atl_arena *arena)
 {
-    enum { MAX_BYTES = 32 << 20 }; /* /proc/cpuinfo has about 2 KiB for each CPU */
+    constexpr int MAX_BYTES = 32 << 20; /* /proc/cpuinfo has about 2 KiB for each CPU */
     ATL_BUF_AT_EXIT struct atl_buf content = {0};
     struct atl_error error = {0};
     enum atl_code code = atl_fs_read(path, MAX_BYTES, NULL, &content, &error);

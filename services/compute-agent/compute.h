@@ -37,7 +37,7 @@ struct compute_options {
 
 struct compute_module;
 
-enum { COMPUTE_MODULES_MAX = 24 };
+constexpr int COMPUTE_MODULES_MAX = 24;
 
 struct compute_agent {
     struct compute_options options;
@@ -161,7 +161,7 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
 /* Returns the text of datacenter.cfg, borrowed until the tree cache changes, or NULL. */
 const char *compute_datacenter_text(const struct compute_agent *compute);
 
-enum { COMPUTE_WORKERS_MAX = 64 };
+constexpr int COMPUTE_WORKERS_MAX = 64;
 /* Returns how many guests this node starts, stops or migrates at once: the option `max_workers`. */
 uint32_t compute_max_workers(const struct compute_agent *compute);
 

@@ -5,9 +5,9 @@
 #include "caller.h"
 #include "store.h"
 
-#define REPLACE_WITHIN (5 * ATL_SECOND)
+constexpr atl_ns REPLACE_WITHIN = 5 * ATL_SECOND;
 
-enum { CHANGES_MAX = 3 };
+constexpr int CHANGES_MAX = 3;
 
 static bool is_built_in(struct fs *fs, const char *path)
 {

@@ -14,7 +14,7 @@
 
 #define FS_DEBUG_FILE ".debug"
 
-enum { FS_HIDDEN_MAX = 32 };
+constexpr int FS_HIDDEN_MAX = 32;
 
 /* An open file. It has its own copy of the content, so no reader or writer sees a mixture. */
 struct fs_handle {

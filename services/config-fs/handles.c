@@ -7,7 +7,9 @@
 #include "caller.h"
 #include "store.h"
 
-enum { HANDLES_MAX = 4096, HANDLE_BYTES_MAX = 256 << 20, DRAFT_BYTES_MAX = 8 << 20 };
+constexpr int HANDLES_MAX = 4096;
+constexpr int HANDLE_BYTES_MAX = 256 << 20;
+constexpr int DRAFT_BYTES_MAX = 8 << 20;
 
 static bool has_room(const struct fs *fs, size_t count, size_t bytes)
 {

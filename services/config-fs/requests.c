@@ -16,12 +16,10 @@
 #define BUILT_IN_TIMEOUT_S  1.0
 #define ATTRIBUTE_TIMEOUT_S 0.1
 
-enum {
-    BLOCK_BYTES = 4096,
-    TREE_BYTES_MAX = 512 << 20,
-    TREE_FILES_MAX = 1000000,
-    LISTING_BYTES_MAX = 128 << 20
-};
+constexpr int BLOCK_BYTES = 4096;
+constexpr int TREE_BYTES_MAX = 512 << 20;
+constexpr int TREE_FILES_MAX = 1000000;
+constexpr int LISTING_BYTES_MAX = 128 << 20;
 
 static struct fs_session *session_of(fuse_req_t request)
 {

@@ -11,8 +11,8 @@
 #include "io/log.h"
 #include "store.h"
 
-#define TURN         (10 * ATL_MS)
-#define SETTLE_EVERY (20 * ATL_MS)
+constexpr atl_ns TURN = 10 * ATL_MS;
+constexpr atl_ns SETTLE_EVERY = 20 * ATL_MS;
 
 atl_ns fs_wall_clock(void)
 {

@@ -14,15 +14,16 @@
 #include "session.h"
 #include "tree/txn.h"
 
-#define READ_DEADLINE  ATL_SECOND
-#define WRITE_DEADLINE (10 * ATL_SECOND)
-#define START_DEADLINE (5 * ATL_SECOND)
-#define OUTAGE_PAUSE   (3 * ATL_SECOND) /* readers do not ask a silent config-store for this long */
-#define TRUST_MAX      (10 * ATL_MS)
-#define STATUS_LAG     (1500 * ATL_MS) /* until config-store knows that a guest has stopped */
-#define LOCK_OWNER     "config-fs@"
+constexpr atl_ns READ_DEADLINE = ATL_SECOND;
+constexpr atl_ns WRITE_DEADLINE = 10 * ATL_SECOND;
+constexpr atl_ns START_DEADLINE = 5 * ATL_SECOND;
+constexpr atl_ns OUTAGE_PAUSE = 3 * ATL_SECOND; /* readers do not ask a silent config-store for this long */
+constexpr atl_ns TRUST_MAX = 10 * ATL_MS;
+constexpr atl_ns STATUS_LAG = 1500 * ATL_MS; /* until config-store knows that a guest has stopped */
+#define LOCK_OWNER "config-fs@"
 
-enum { LOCK_TTL_MS = 120000, TRUST_FACTOR = 8 };
+constexpr int LOCK_TTL_MS = 120000;
+constexpr int TRUST_FACTOR = 8;
 
 struct fs_store {
     struct fs *fs;

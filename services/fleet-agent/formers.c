@@ -5,7 +5,8 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { FORMERS_MAX = 2000, FORMERS_TRIES = 40 };
+constexpr int FORMERS_MAX = 2000;
+constexpr int FORMERS_TRIES = 40;
 
 struct formers_change {
     Atoll__Fleet__V1__Former *added; /* NULL: a sweep has ended */

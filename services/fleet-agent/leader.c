@@ -8,12 +8,14 @@
 #include "pure/access/leader.h"
 #include "pure/base/text.h"
 
-#define TERM           (10 * ATL_MINUTE) /* config-store then starts another leader */
-#define PASS_PERIOD    (2 * ATL_SECOND)
-#define INSPECT_PERIOD (30 * ATL_SECOND)
-#define REVIEW_PERIOD  (3 * ATL_SECOND)
+constexpr atl_ns TERM = 10 * ATL_MINUTE; /* config-store then starts another leader */
+constexpr atl_ns PASS_PERIOD = 2 * ATL_SECOND;
+constexpr atl_ns INSPECT_PERIOD = 30 * ATL_SECOND;
+constexpr atl_ns REVIEW_PERIOD = 3 * ATL_SECOND;
 
-enum { ALL_JOBS_MAX = 192, INSPECTIONS_MAX = 4, JOB_START_S = 30 };
+constexpr int ALL_JOBS_MAX = 192;
+constexpr int INSPECTIONS_MAX = 4;
+constexpr int JOB_START_S = 30;
 
 struct leader {
     struct atl_oneshot *call;

@@ -8,9 +8,9 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-#define COMMAND_LIMIT (30 * ATL_SECOND)
+constexpr atl_ns COMMAND_LIMIT = 30 * ATL_SECOND;
 
-enum { SOCKET_TABLE_BYTES = 32768 };
+constexpr int SOCKET_TABLE_BYTES = 32768;
 
 /* Only its agent tells the address of a VM. */
 static bool needs_address(const struct fleet_job *job)

@@ -5,7 +5,7 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-enum { REPEATS_MAX = 2 };
+constexpr int REPEATS_MAX = 2;
 
 static bool note_identity(Atoll__Fleet__V1__Record *record, const void *identity)
 {

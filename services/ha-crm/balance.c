@@ -13,7 +13,7 @@
 #include "crm.h"
 #include "io/log.h"
 
-#define DEADLINE (10 * ATL_SECOND)
+constexpr atl_ns DEADLINE = 10 * ATL_SECOND;
 
 static void on_migration_started(const struct atl_reply *reply, void *)
 {

@@ -15,7 +15,8 @@
 #include "pure/storage/replica_record.h"
 #include "service/notify.h"
 
-enum { SOON_MS = 5, TXN_DEADLINE_MS = 5000 };
+constexpr int SOON_MS = 5;
+constexpr int TXN_DEADLINE_MS = 5000;
 
 static void round_begin(struct crm *crm);
 

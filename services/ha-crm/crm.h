@@ -22,7 +22,9 @@
 #include "tree/collection.h"
 #include "tree/txn.h"
 
-enum { CRM_CHANGE_TIME_MAX = 512, CRM_FENCERS_MAX = 128, CRM_FENCE_TESTS_MAX = 4 };
+constexpr int CRM_CHANGE_TIME_MAX = 512;
+constexpr int CRM_FENCERS_MAX = 128;
+constexpr int CRM_FENCE_TESTS_MAX = 4;
 
 /* When this process last saw a file change. */
 struct crm_change_time {

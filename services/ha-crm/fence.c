@@ -10,8 +10,12 @@
 #include "io/process.h"
 #include "pure/base/array.h"
 
-enum { OFF_S = 45, STATUS_S = 12, OUTPUT_MAX = 64 << 10 };
-enum { EXIT_ON = 0, EXIT_OFF = 2 }; /* exit statuses of a status query */
+constexpr int OFF_S = 45;
+constexpr int STATUS_S = 12;
+constexpr int OUTPUT_MAX = 64 << 10;
+/* exit statuses of a status query */
+constexpr int EXIT_ON = 0;
+constexpr int EXIT_OFF = 2;
 
 struct crm_fencer {
     struct crm *crm;

@@ -7,9 +7,10 @@
 #include "ha/times.h"
 #include "ha/votes.h"
 
-enum { LOAD_MS = 5000, FAST_POLL_MS = 40 };
-#define DEADLINE (2 * ATL_SECOND)
-#define STALE    (2 * ATL_SECOND) /* a report expires after this time plus one tick */
+constexpr int LOAD_MS = 5000;
+constexpr int FAST_POLL_MS = 40;
+constexpr atl_ns DEADLINE = 2 * ATL_SECOND;
+constexpr atl_ns STALE = 2 * ATL_SECOND; /* a report expires after this time plus one tick */
 
 static size_t count_online(const struct crm_members *members)
 {

@@ -447,7 +447,7 @@ static void add_inputs(struct crm *crm, const Atoll__Ha__V1__Resource *one,
 {
     struct atl_objects rules;
     struct atl_error err = {0};
-    enum { FIXED = 4 };
+    constexpr int FIXED = 4;
     enum atl_code code = crm_read(crm, CRM_RULES, arena, &rules, &err);
     size_t count = 0;
     Atoll__Ha__V1__Rule **rule = code == ATL_OK ? crm_rules(&rules, &count) : NULL;

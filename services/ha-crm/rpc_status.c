@@ -173,7 +173,7 @@ static char *why_no_failover(const struct show_op *show_op, const char *sid, con
 
 static void warn_about_failover(struct atl_request *request, const Atoll__Ha__V1__CurrentReply *reply)
 {
-    enum { NAMED_MAX = 8 };
+    constexpr int NAMED_MAX = 8;
     size_t count = 0;
     for (size_t i = 0; i < reply->n_entry; i++)
         if (reply->entry[i]->no_failover != NULL && ++count <= NAMED_MAX)

@@ -12,8 +12,8 @@
 #include "pure/base/upid.h"
 #include "tree/cache_text.h"
 
-#define POLL  (200 * ATL_MS)
-#define AGAIN (1 * ATL_SECOND)
+constexpr atl_ns POLL = 200 * ATL_MS;
+constexpr atl_ns AGAIN = 1 * ATL_SECOND;
 
 static void free_job(struct lrm_job *job)
 {

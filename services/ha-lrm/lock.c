@@ -10,7 +10,7 @@
 #include "pure/codec/codec.h"
 
 /* A later reply is ignored: the next attempt reads the tree again. */
-#define DEADLINE (1500 * ATL_MS)
+constexpr atl_ns DEADLINE = 1500 * ATL_MS;
 
 /* Updates the local lock state after a successful transaction. */
 static void apply_confirmed_txn(struct lrm *lrm, struct atl_revision revision)

@@ -19,7 +19,9 @@
 #include "lrm.h"
 #include "pure/base/fnv.h"
 
-enum { SOON_MS = 3, LEAVE_S = 30, LEAVE_BUSY_S = 300 };
+constexpr int SOON_MS = 3;
+constexpr int LEAVE_S = 30;
+constexpr int LEAVE_BUSY_S = 300;
 
 uint64_t lrm_now_ms(void)
 {

@@ -11,7 +11,7 @@
 #include "pure/codec/codec.h"
 #include "pure/formats/stored_format.h"
 
-#define DEADLINE (2 * ATL_SECOND)
+constexpr atl_ns DEADLINE = 2 * ATL_SECOND;
 
 static int by_vmid(const void *a, const void *b)
 {

@@ -14,7 +14,8 @@
 #include "tree/cache_text.h"
 
 /* MOVE_MS: how long a node that is shutting down waits for its guests to migrate. */
-enum { QUORUM_STALE_MS = 2000, MOVE_MS = 180000 };
+constexpr int QUORUM_STALE_MS = 2000;
+constexpr int MOVE_MS = 180000;
 
 struct view_op {
     struct lrm *lrm;

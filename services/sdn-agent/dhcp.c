@@ -17,8 +17,9 @@
 #include "record.h"
 
 #define DNSMASQ_CAPABILITIES "-all,+net_admin,+net_bind_service,+net_raw"
-#define RETRY_AFTER          (5 * ATL_SECOND)
-enum { STOP_WAIT_MS = 500, START_TIME_S = 10 };
+constexpr atl_ns RETRY_AFTER = 5 * ATL_SECOND;
+constexpr int STOP_WAIT_MS = 500;
+constexpr int START_TIME_S = 10;
 
 struct server {
     struct server *next;

@@ -14,7 +14,11 @@
 #include "sdn.h"
 
 /* A message of DHCP (RFC 2131), and the places of its fields. */
-enum { SERVER_PORT = 67, MESSAGE_BYTES = 300, AT_CLIENT = 12, AT_HARDWARE = 28, AT_OPTIONS = 236 };
+constexpr int SERVER_PORT = 67;
+constexpr int MESSAGE_BYTES = 300;
+constexpr int AT_CLIENT = 12;
+constexpr int AT_HARDWARE = 28;
+constexpr int AT_OPTIONS = 236;
 
 struct leasing_port {
     char name[SDN_NAME_MAX];

@@ -3,7 +3,7 @@
 
 #include "atoll/store/v1/status.msg.h"
 
-#define PUSH_PERIOD (5 * ATL_SECOND)
+constexpr atl_ns PUSH_PERIOD = 5 * ATL_SECOND;
 
 static void on_reply(const struct atl_reply *reply, void *user)
 {

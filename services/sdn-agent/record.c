@@ -12,7 +12,7 @@
 #include "io/fs.h"
 #include "pure/base/buf.h"
 
-enum { FILE_MAX = 1 << 20 };
+constexpr int FILE_MAX = 1 << 20;
 
 char *sdn_read_file(const char *folder, const char *name)
 {

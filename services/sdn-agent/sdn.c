@@ -19,9 +19,9 @@
 #include "pure/formats/stored_format.h"
 #include "tree/cache_text.h"
 
-#define RECONCILE_PERIOD    (2 * ATL_SECOND)
-#define RECONCILE_PAUSE_MAX (200 * ATL_MS)
-#define RECONCILE_DELAY     (20 * ATL_MS)
+constexpr atl_ns RECONCILE_PERIOD = 2 * ATL_SECOND;
+constexpr atl_ns RECONCILE_PAUSE_MAX = 200 * ATL_MS;
+constexpr atl_ns RECONCILE_DELAY = 20 * ATL_MS;
 
 /* --- reading the state --- */
 

@@ -10,7 +10,7 @@
 #include "tree/txn.h"
 
 /* The next review makes the remaining changes. */
-enum { BINDING_CHANGES_MAX = 32 };
+constexpr int BINDING_CHANGES_MAX = 32;
 
 static void add_binding(const char *path, const struct atl_file *file, void *user)
 {

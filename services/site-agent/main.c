@@ -6,7 +6,7 @@
 #include "pure/access/site_proof.h"
 #include "pure/formats/stored_format.h"
 
-#define REVIEW_PERIOD (2 * ATL_SECOND)
+constexpr atl_ns REVIEW_PERIOD = 2 * ATL_SECOND;
 
 static void on_tree_batch(void *agent)
 {

@@ -12,11 +12,13 @@
 #include "pure/codec/pack.h"
 #include "task/request.h"
 
-#define CALL_TIMEOUT (80 * ATL_SECOND)
-#define LIST_TIMEOUT (3 * ATL_SECOND) /* then the last state takes the place of the answer */
+constexpr atl_ns CALL_TIMEOUT = 80 * ATL_SECOND;
+constexpr atl_ns LIST_TIMEOUT = 3 * ATL_SECOND; /* then the last state takes the place of the answer */
 
 /* A silent site must leave threads for the others. */
-enum { CALLS_OF_SITE_MAX = 32, STREAMS_MAX = 128, STREAMS_OF_USER_MAX = 32 };
+constexpr int CALLS_OF_SITE_MAX = 32;
+constexpr int STREAMS_MAX = 128;
+constexpr int STREAMS_OF_USER_MAX = 32;
 
 struct site_call_op {
     struct atl_pool_job job;

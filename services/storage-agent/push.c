@@ -7,11 +7,11 @@
 #include "storage.h"
 
 /* A file system that refuses writes may still count a few blocks as free. */
-enum { FULL_BELOW_BYTES = 1 << 20 };
+constexpr int FULL_BELOW_BYTES = 1 << 20;
 
-enum { RECENT_TASKS = 32 };
-#define PUSH_PERIOD (10 * ATL_SECOND)
-#define PUSH_SOON   (100 * ATL_MS)
+constexpr int RECENT_TASKS = 32;
+constexpr atl_ns PUSH_PERIOD = 10 * ATL_SECOND;
+constexpr atl_ns PUSH_SOON = 100 * ATL_MS;
 
 struct recent_task {
     char upid[ATL_UPID_MAX];

@@ -17,15 +17,17 @@
 #include "workers.atl.h"
 
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
-enum { THREADS = 64, QUEUE_MAX = 256, COPY_THREADS = 64, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
-enum {
-    CLONE_THREADS = 64,
-    SNAPSHOT_THREADS = 64,
-    FETCH_THREADS = 16,
-    DOWNLOADS_MAX = 16,
-    POOL_TASKS_MAX = 32
-};
-#define TIDY_PERIOD (10 * ATL_SECOND)
+constexpr int THREADS = 64;
+constexpr int QUEUE_MAX = 256;
+constexpr int COPY_THREADS = 64;
+constexpr int COPY_QUEUE_MAX = 64;
+constexpr int MOVE_THREADS = 16;
+constexpr int CLONE_THREADS = 64;
+constexpr int SNAPSHOT_THREADS = 64;
+constexpr int FETCH_THREADS = 16;
+constexpr int DOWNLOADS_MAX = 16;
+constexpr int POOL_TASKS_MAX = 32;
+constexpr atl_ns TIDY_PERIOD = 10 * ATL_SECOND;
 
 /* Removing a volume must work when the disk is full. */
 static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};

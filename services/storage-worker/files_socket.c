@@ -19,7 +19,7 @@
     "-all,+chown,+dac_override,+fowner,+fsetid,+setfcap,+sys_admin,+sys_chroot,+mknod,+setuid,+setgid,+"     \
     "kill,+sys_ptrace"
 
-enum { HELPERS_MAX = 512 };
+constexpr int HELPERS_MAX = 512;
 
 struct worker_files {
     struct atl_loop *loop;

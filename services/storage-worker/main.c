@@ -20,8 +20,9 @@
 #include "reuse.h"
 #include "service/service.h"
 
-enum { DRIVERS_MAX = 512, PEEK_BYTES = 32 << 10 };
-#define REQUEST_TIMEOUT ATL_SECOND
+constexpr int DRIVERS_MAX = 512;
+constexpr int PEEK_BYTES = 32 << 10;
+constexpr atl_ns REQUEST_TIMEOUT = ATL_SECOND;
 
 /* A place is free while it has neither a connection nor a process. */
 struct place {

@@ -19,8 +19,10 @@
 #include "pure/storage/worker_error.h"
 #include "reuse.h"
 
-enum { REQUEST_MAX_BYTES = 256 << 10, REQUEST_WITHIN_S = 30, IDLE_MS = 20000 };
-#define DRIVER_LIFE ATL_MINUTE /* so that an updated program takes over */
+constexpr int REQUEST_MAX_BYTES = 256 << 10;
+constexpr int REQUEST_WITHIN_S = 30;
+constexpr int IDLE_MS = 20000;
+constexpr atl_ns DRIVER_LIFE = ATL_MINUTE; /* so that an updated program takes over */
 
 /* Task workers of the agent do not have the secrets. They use what the agent has sent last. */
 static enum atl_code keep_credential(struct worker_call *call, struct atl_error *err)

@@ -10,7 +10,7 @@
 
 /* A driver with this variable in its environment has its socket as this descriptor. */
 #define WORKER_REUSE_VARIABLE "ATOLL_REUSE"
-enum { WORKER_REUSE_FD = 3 };
+constexpr int WORKER_REUSE_FD = 3;
 
 /* For the worker; it never blocks. Returns false if the driver is busy or has ended. */
 bool worker_reuse_pass(int control, int connection);

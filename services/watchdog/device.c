@@ -20,7 +20,7 @@
 #define IDENTITY  "identity:"
 #define IPMI      "IPMI"
 
-enum { TIMEOUT_MAX_S = 128 }; /* some devices count minutes, and some count powers of two */
+constexpr int TIMEOUT_MAX_S = 128; /* some devices count minutes, and some count powers of two */
 
 const char *watchdog_class = "/sys/class/watchdog";
 

@@ -9,7 +9,8 @@
 
 #include "io/lock.h"
 
-enum { FEED_PERIOD_MS = 250, FEEDS_PER_STOP = 240 };
+constexpr int FEED_PERIOD_MS = 250;
+constexpr int FEEDS_PER_STOP = 240;
 
 static ATL_NORETURN void keep_device(const struct watchdog_driver *driver, struct watchdog_device device,
                                      int lock)

@@ -36,7 +36,7 @@ struct mux {
     struct atl_error last_error; /* kept so that each error is logged once */
 };
 
-enum { ALIVE_MS = 10000 };
+constexpr int ALIVE_MS = 10000;
 
 /* --- requests --- */
 

@@ -12,7 +12,7 @@
 #include "io/log.h"
 #include "keeper.h"
 
-enum { PROOF_RETRY_MS = 10000 };
+constexpr int PROOF_RETRY_MS = 10000;
 
 uint64_t watchdog_now_ms(void)
 {

@@ -24,7 +24,10 @@
 
 extern char **environ;
 
-enum { PAYLOAD = 200, WARM = 2000, SLICES = 20, PIPELINED = 64 };
+constexpr int PAYLOAD = 200;
+constexpr int WARM = 2000;
+constexpr int SLICES = 20;
+constexpr int PIPELINED = 64;
 
 struct result {
     double p50;

@@ -11,7 +11,10 @@
 #include "json_peer.h"
 #include "pure/codec/codec.h"
 
-enum { IN_ROUNDS = 2000, OUT_ROUNDS = 50, PASSES = 15, ROWS = 1000 };
+constexpr int IN_ROUNDS = 2000;
+constexpr int OUT_ROUNDS = 50;
+constexpr int PASSES = 15;
+constexpr int ROWS = 1000;
 
 static const char form[] =
     "node=pve1&vmid=100&name=web-server&memory=4096&balloon=2048&cores=4&sockets=1&cpu=host,flags%3D%2Baes&"

@@ -12,7 +12,7 @@
 #include "etcd/etcd.h"
 #include "etcd/etcd.pb-c.h"
 
-enum { CONTENT = 1024 };
+constexpr int CONTENT = 1024;
 
 static void on_put(const struct atl_etcd_answer *answer, void *user)
 {

@@ -12,7 +12,9 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-enum { VM_FIRST = 10000, CT_FIRST = 200000, BATCH = ATL_TXN_OPERATIONS };
+constexpr int VM_FIRST = 10000;
+constexpr int CT_FIRST = 200000;
+constexpr int BATCH = ATL_TXN_OPERATIONS;
 
 static char *vm_text(unsigned int vmid)
 {

@@ -13,7 +13,11 @@
 #include "pure/base/arena.h"
 #include "services/ha-crm/core/crm.h"
 
-enum { NODES = 64, LARGE = 10000, ROUNDS = 15, RULES = 200, GUESTS_MAX = 20000 };
+constexpr int NODES = 64;
+constexpr int LARGE = 10000;
+constexpr int ROUNDS = 15;
+constexpr int RULES = 200;
+constexpr int GUESTS_MAX = 20000;
 
 struct bench {
     struct atl_arena arena; /* of the view */

@@ -25,7 +25,10 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-enum { NODES_MAX = 128, ROUNDS = 20, FIRST_ID = 10000, IDLE_S = 30 };
+constexpr int NODES_MAX = 128;
+constexpr int ROUNDS = 20;
+constexpr int FIRST_ID = 10000;
+constexpr int IDLE_S = 30;
 
 struct node {
     struct config_fixture f;

@@ -5,7 +5,8 @@
 #include "bench.h"
 #include "core/ports/plan.h"
 
-enum { ROUNDS = 31, FIRST_GUEST = 100 };
+constexpr int ROUNDS = 31;
+constexpr int FIRST_GUEST = 100;
 
 static double round_us(struct sdn_links links)
 {

@@ -25,8 +25,13 @@
 #include "tree/drivers/backend.h"
 #include "tree/txn.h"
 
-enum { WRITES = 2000, GUESTS = 10000, LISTS = 50, PIPELINED = 64, CONTENT = 1024, PER_TXN = 100 };
-enum { PEER_EVERY = 10 }; /* json-c is slow, and the status of the guests must not expire meanwhile */
+constexpr int WRITES = 2000;
+constexpr int GUESTS = 10000;
+constexpr int LISTS = 50;
+constexpr int PIPELINED = 64;
+constexpr int CONTENT = 1024;
+constexpr int PER_TXN = 100;
+constexpr int PEER_EVERY = 10; /* json-c is slow, and the status of the guests must not expire meanwhile */
 
 static struct config_fixture f;
 

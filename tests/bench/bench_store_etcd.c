@@ -17,7 +17,8 @@
 #include "tree/drivers/etcd_keys.h"
 #include "tree/txn.h"
 
-enum { WRITES = 1000, CONTENT = 1024 };
+constexpr int WRITES = 1000;
+constexpr int CONTENT = 1024;
 enum { BARE, WRITE, CALL, READ, KINDS };
 
 static struct rig rig;

@@ -5,7 +5,9 @@
 #include "bench.h"
 #include "task/history.h"
 
-enum { ROUNDS = 15, PAGE = 50, GUESTS = 100 };
+constexpr int ROUNDS = 15;
+constexpr int PAGE = 50;
+constexpr int GUESTS = 100;
 
 static struct atl_task_info task_of(uint32_t number)
 {

@@ -3,7 +3,7 @@
 #include "atoll/access/v1/access.atl.h"
 #include "bench.h"
 
-enum { ROUNDS = 9 };
+constexpr int ROUNDS = 9;
 
 static void measure(struct config_fixture *fixture, unsigned int users, bool add)
 {

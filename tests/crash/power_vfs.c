@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FILES_MAX = 8, NAME_MAX_BYTES = 256, SECTOR = 512 };
+constexpr int FILES_MAX = 8;
+constexpr int NAME_MAX_BYTES = 256;
+constexpr int SECTOR = 512;
 
 struct disk_file {
     char name[NAME_MAX_BYTES]; /* "": free */

@@ -15,7 +15,10 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-enum { SLOTS = 16, FILES = 3, ROUNDS_DEFAULT = 30, LONGEST_MS = 60 };
+constexpr int SLOTS = 16;
+constexpr int FILES = 3;
+constexpr int ROUNDS_DEFAULT = 30;
+constexpr int LONGEST_MS = 60;
 
 struct slot { /* one chain of transactions, one in flight at a time */
     struct storm *storm;

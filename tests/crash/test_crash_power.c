@@ -9,7 +9,9 @@
 #include "power_vfs.h"
 #include "tree/drivers/backend.h"
 
-enum { KEYS = 3, ROUNDS_DEFAULT = 400, COMMITS_MAX = 60 };
+constexpr int KEYS = 3;
+constexpr int ROUNDS_DEFAULT = 400;
+constexpr int COMMITS_MAX = 60;
 
 struct found { /* data loaded after the restart */
     uint64_t values[KEYS];

@@ -64,9 +64,6 @@ add_library(atl_flags INTERFACE)
 target_link_libraries(atl_flags INTERFACE atl_base_flags)
 target_compile_options(atl_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wcast-qual
   -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wwrite-strings -Wvla -Wformat=2 -Wundef -Werror)
-if(CMAKE_C_COMPILER_ID STREQUAL Clang)
-  target_compile_options(atl_flags INTERFACE -Wno-enum-float-conversion) # constants are enums here
-endif()
 if(ATL_ANALYZE) # not for tests: CMocka's assertions do not end a path for the analyzer
   # gcc misjudges cleanup attributes and memcpy(); clang's analysis finds uninitialized values.
   set(analyzer -fanalyzer -Wno-analyzer-use-of-uninitialized-value -include${CMAKE_SOURCE_DIR}/tests/harness/analyzer.h)

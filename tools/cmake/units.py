@@ -21,7 +21,7 @@ CLASHING_HEADER = re.compile(r"^#include <(cjose/|jansson|libnetfilter_conntrack
 MACRO = re.compile(r"^#\s*define\s+(\w+)", re.M)
 TAG = re.compile(r"^(?:static |const |typedef )*(?:struct|union|enum) (\w+) \{", re.M)
 ENUM = re.compile(r"^(?:static |typedef )*enum(?: \w+)? \{(.*?)\}", re.M | re.S)
-DECLARATION = re.compile(r"^(?:static\b|typedef\b|\} )[^;{]*[;{]", re.M)
+DECLARATION = re.compile(r"^(?:(?:\[\[\w+\]\] )*static\b|constexpr\b|typedef\b|\} )[^;{]*[;{]", re.M)
 FUNCTION = re.compile(r"[^=(]*?(\w+)\((?!\*)")
 VARIABLE = re.compile(r"(\w+)\s*[\[=,;]|\(\*\s*(?:const )?(\w+)")
 ATTRIBUTE = re.compile(r"__attribute__\(\(.*?\)\)+")

@@ -8,7 +8,7 @@
 #include "pure/formats/lines.h"
 #include "sim.h"
 
-enum { WORDS = 16 };
+constexpr int WORDS = 16;
 
 struct line {
     char *words[WORDS];

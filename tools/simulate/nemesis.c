@@ -5,7 +5,8 @@
 
 #include "sim.h"
 
-enum { HEALS = 64, SETTLE_S = 75 };
+constexpr int HEALS = 64;
+constexpr int SETTLE_S = 75;
 
 struct heal {
     sim_us at;

@@ -8,7 +8,7 @@
 #include "services/ha-crm/core/crm.h"
 #include "services/ha-lrm/core/lrm.h"
 
-enum { SAVED_MAX = 64 << 20 };
+constexpr int SAVED_MAX = 64 << 20;
 
 static enum atl_code read_saved(const char *path, Atoll__Ha__V1__Saved **ret_saved, struct atl_error *err)
 {

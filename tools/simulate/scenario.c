@@ -7,7 +7,8 @@
 #include "pure/formats/lines.h"
 #include "sim.h"
 
-enum { WORDS = 24, LINE = 512 };
+constexpr int WORDS = 24;
+constexpr int LINE = 512;
 
 static bool text_is(const char *a, const char *b)
 {

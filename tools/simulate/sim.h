@@ -9,13 +9,11 @@
 #include "pure/base/arena.h"
 #include "pure/base/buf.h"
 
-enum {
-    SIM_NODES = 16,
-    SIM_GUESTS = 96,
-    SIM_RULES = 32,
-    SIM_NAME = 40,
-    SIM_TEXT = 512,
-};
+constexpr int SIM_NODES = 16;
+constexpr int SIM_GUESTS = 96;
+constexpr int SIM_RULES = 32;
+constexpr int SIM_NAME = 40;
+constexpr int SIM_TEXT = 512;
 
 typedef int64_t sim_us; /* true time since the simulation began, in microseconds; no program sees it */
 #define SIM_MS      ((sim_us)1000)
@@ -134,7 +132,7 @@ struct sim_job {
     uint64_t call;     /* id of the handover call */
 };
 
-enum { SIM_JOBS = 32 };
+constexpr int SIM_JOBS = 32;
 
 struct sim_lrm {
     const char *order;
@@ -310,7 +308,7 @@ struct sim_counts {
     uint64_t faults;
 };
 
-enum { SIM_NETS = 2 };
+constexpr int SIM_NETS = 2;
 enum sim_net { SIM_NET_COROSYNC, SIM_NET_ETCD };
 
 struct sim_options {

@@ -10,7 +10,9 @@
 
 #include "backup/format/cipher.h"
 
-enum { MAGIC_BYTES = 8, SEALED_HEADER_BYTES = ATL_PBS_BLOB_MIN + sizeof(struct atl_pbs_seal), LEVEL = 1 };
+constexpr int MAGIC_BYTES = 8;
+constexpr int SEALED_HEADER_BYTES = ATL_PBS_BLOB_MIN + sizeof(struct atl_pbs_seal);
+constexpr int LEVEL = 1;
 
 /* The index is 2 * encrypted + compressed. */
 static const uint8_t magics[4][MAGIC_BYTES] = {

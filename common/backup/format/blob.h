@@ -4,12 +4,10 @@
 
 #include "backup/format/key.h"
 
-enum {
-    ATL_PBS_DATA_MAX = 16 << 20, /* plain data in one blob */
-    ATL_PBS_BLOB_MIN = 12,
-    ATL_PBS_BLOB_MAX = ATL_PBS_DATA_MAX + 44,
-    ATL_PBS_IV_BYTES = 16,
-};
+constexpr int ATL_PBS_DATA_MAX = 16 << 20; /* plain data in one blob */
+constexpr int ATL_PBS_BLOB_MIN = 12;
+constexpr int ATL_PBS_BLOB_MAX = ATL_PBS_DATA_MAX + 44;
+constexpr int ATL_PBS_IV_BYTES = 16;
 
 struct atl_pbs_blob_kind {
     bool compressed;

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-enum { WINDOW = ATL_PBS_CHUNKER_WINDOW };
+constexpr int WINDOW = ATL_PBS_CHUNKER_WINDOW;
 
 void atl_pbs_chunker_init(struct atl_pbs_chunker *chunker, size_t average_bytes)
 {

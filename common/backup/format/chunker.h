@@ -4,7 +4,7 @@
 
 #include "pure/base/base.h"
 
-enum { ATL_PBS_CHUNKER_WINDOW = 64 };
+constexpr int ATL_PBS_CHUNKER_WINDOW = 64;
 
 struct atl_pbs_chunker {
     uint32_t table[256];

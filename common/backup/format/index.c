@@ -8,7 +8,12 @@
 #include "backup/format/blob.h"
 #include "backup/format/manifest.h"
 
-enum { UUID_AT = 8, CTIME_AT = 24, CSUM_AT = 32, SIZE_AT = 64, CHUNK_SIZE_AT = 72, DYNAMIC_ENTRY_BYTES = 40 };
+constexpr int UUID_AT = 8;
+constexpr int CTIME_AT = 24;
+constexpr int CSUM_AT = 32;
+constexpr int SIZE_AT = 64;
+constexpr int CHUNK_SIZE_AT = 72;
+constexpr int DYNAMIC_ENTRY_BYTES = 40;
 
 static const uint8_t fixed_magic[8] = {0x2f, 0x7f, 0x41, 0xed, 0x91, 0xfd, 0x0f, 0xcd};
 static const uint8_t dynamic_magic[8] = {0x1c, 0x91, 0x4e, 0xa5, 0x19, 0xba, 0xb3, 0xcd};

@@ -4,12 +4,10 @@
 
 #include "backup/format/key.h"
 
-enum {
-    ATL_PBS_CHUNK_BYTES = 4 << 20, /* of the images that we write */
-    ATL_PBS_INDEX_HEADER_BYTES = 4096,
-    ATL_PBS_INDEX_COUNT_MAX = 1 << 24, /* 64 TiB in chunks of 4 MiB */
-    ATL_PBS_INDEX_BYTES_MAX = ATL_PBS_INDEX_HEADER_BYTES + 40 * ATL_PBS_INDEX_COUNT_MAX,
-};
+constexpr int ATL_PBS_CHUNK_BYTES = 4 << 20; /* of the images that we write */
+constexpr int ATL_PBS_INDEX_HEADER_BYTES = 4096;
+constexpr int ATL_PBS_INDEX_COUNT_MAX = 1 << 24; /* 64 TiB in chunks of 4 MiB */
+constexpr int ATL_PBS_INDEX_BYTES_MAX = ATL_PBS_INDEX_HEADER_BYTES + 40 * ATL_PBS_INDEX_COUNT_MAX;
 
 /* An embedded value. All zero is an empty dynamic index. */
 struct atl_pbs_index {

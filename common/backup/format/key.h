@@ -5,13 +5,11 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_PBS_KEY_BYTES = 32,
-    ATL_PBS_DIGEST_BYTES = 32,
-    ATL_PBS_DIGEST_TEXT_SIZE = 65,      /* hexadecimal, with the NUL */
-    ATL_PBS_FINGERPRINT_TEXT_SIZE = 96, /* "ab:cd:...", with the NUL */
-    ATL_PBS_KEY_FILE_MAX = 16384,
-};
+constexpr int ATL_PBS_KEY_BYTES = 32;
+constexpr int ATL_PBS_DIGEST_BYTES = 32;
+constexpr int ATL_PBS_DIGEST_TEXT_SIZE = 65;      /* hexadecimal, with the NUL */
+constexpr int ATL_PBS_FINGERPRINT_TEXT_SIZE = 96; /* "ab:cd:...", with the NUL */
+constexpr int ATL_PBS_KEY_FILE_MAX = 16384;
 
 /* A SHA-256 value: the name of a chunk, a checksum or a fingerprint. */
 struct atl_pbs_digest {

@@ -9,12 +9,10 @@
 #include "backup/format/members.h"
 #include "backup/format/snapshot.h"
 
-enum {
-    BINARY_MAX = 96, /* the longest member in base64, decoded */
-    SCRYPT_MEMORY_MAX = 256 << 20,
-    SCRYPT_P_MAX = 16,
-    PBKDF2_ROUNDS_MAX = 10000000,
-};
+constexpr int BINARY_MAX = 96; /* the longest member in base64, decoded */
+constexpr int SCRYPT_MEMORY_MAX = 256 << 20;
+constexpr int SCRYPT_P_MAX = 16;
+constexpr int PBKDF2_ROUNDS_MAX = 10000000;
 
 struct locked_secret {
     struct atl_pbs_seal seal;

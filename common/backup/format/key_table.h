@@ -29,7 +29,7 @@ void atl_key_table_put(struct atl_key_table *table, struct atl_key key, uint64_t
 bool atl_key_table_get(const struct atl_key_table *table, struct atl_key key, uint64_t *ret_value);
 
 /* The stored form of a table is a list of records: high, low and value, each little-endian. */
-enum { ATL_KEY_RECORD_SIZE = 24 };
+constexpr int ATL_KEY_RECORD_SIZE = 24;
 void atl_key_record_encode(struct atl_key key, uint64_t value, uint8_t ret_record[ATL_KEY_RECORD_SIZE]);
 void atl_key_table_put_record(struct atl_key_table *table, const uint8_t record[ATL_KEY_RECORD_SIZE]);
 

@@ -10,9 +10,15 @@
 
 #define WITH_AVX512 __attribute__((target("avx512f,avx512bw")))
 
-enum { ROUNDS = 64, STATE_WORDS = 8, BLOCK_WORDS = 16, PREFETCH_BYTES = 256 };
+constexpr int ROUNDS = 64;
+constexpr int STATE_WORDS = 8;
+constexpr int BLOCK_WORDS = 16;
+constexpr int PREFETCH_BYTES = 256;
 /* Truth tables of three inputs. */
-enum { XOR = 0x96, CHOICE = 0xca, MAJORITY = 0xe8, MD5_LAST = 0x39 };
+constexpr int XOR = 0x96;
+constexpr int CHOICE = 0xca;
+constexpr int MAJORITY = 0xe8;
+constexpr int MD5_LAST = 0x39;
 
 #define ROTATE(x, bits)       _mm512_ror_epi32(x, bits)
 #define LOGIC(table, x, y, z) _mm512_ternarylogic_epi32(x, y, z, table)

@@ -4,11 +4,10 @@
 
 #include "backup/format/key.h"
 
-enum {
-    ATL_PBS_LANES = 16,
-    ATL_PBS_LANES_USEFUL = 8, /* unused lanes cost time too, so fewer chunks are faster one by one */
-    ATL_PBS_LANE_BLOCK_BYTES = 64,
-};
+constexpr int ATL_PBS_LANES = 16;
+constexpr int ATL_PBS_LANES_USEFUL =
+    8; /* unused lanes cost time too, so fewer chunks are faster one by one */
+constexpr int ATL_PBS_LANE_BLOCK_BYTES = 64;
 
 struct atl_pbs_lane {
     const struct atl_pbs_key *key; /* may be NULL */

@@ -8,7 +8,7 @@
 #define ATL_PBS_MANIFEST_BLOB "index.json.blob"
 #define ATL_PBS_LOG_BLOB      "client.log.blob"
 
-enum { ATL_PBS_FILES_MAX = 1024 };
+constexpr int ATL_PBS_FILES_MAX = 1024;
 
 enum atl_pbs_crypt_mode { ATL_PBS_CRYPT_NONE, ATL_PBS_CRYPT_SIGN_ONLY, ATL_PBS_CRYPT_ENCRYPT };
 const char *atl_pbs_crypt_mode_to_text(enum atl_pbs_crypt_mode mode);

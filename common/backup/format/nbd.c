@@ -9,10 +9,20 @@
 #define SERVER_MAGIC    UINT64_C(0x4e42444d41474943)
 #define OLD_STYLE_MAGIC UINT64_C(0x420281861253)
 
-enum { REQUEST_MAGIC = 0x25609513, REPLY_MAGIC = 0x67446698, CHUNK_MAGIC = 0x668e33ef };
-enum { COMMAND_READ = 0, COMMAND_STATUS = 7, CHUNK_DATA = 1, CHUNK_STATUS = 5, CHUNK_HEAD = 20 };
-enum { COMMAND_WRITE = 1, COMMAND_WRITE_ZEROS = 6, EXPORT_HAS_FLAGS = 1, EXPORT_WRITES_ZEROS = 1 << 6 };
-enum { FLAG_DONE = 1, STATE_HOLE = 1 };
+constexpr int REQUEST_MAGIC = 0x25609513;
+constexpr int REPLY_MAGIC = 0x67446698;
+constexpr int CHUNK_MAGIC = 0x668e33ef;
+constexpr int COMMAND_READ = 0;
+constexpr int COMMAND_STATUS = 7;
+constexpr int CHUNK_DATA = 1;
+constexpr int CHUNK_STATUS = 5;
+constexpr int CHUNK_HEAD = 20;
+constexpr int COMMAND_WRITE = 1;
+constexpr int COMMAND_WRITE_ZEROS = 6;
+constexpr int EXPORT_HAS_FLAGS = 1;
+constexpr int EXPORT_WRITES_ZEROS = 1 << 6;
+constexpr int FLAG_DONE = 1;
+constexpr int STATE_HOLE = 1;
 
 bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD], struct atl_nbd_option *ret_option)
 {

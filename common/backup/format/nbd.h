@@ -4,19 +4,17 @@
 
 #include "pure/base/base.h"
 
-enum {
-    ATL_NBD_OPTION_HEAD = 16,
-    ATL_NBD_OPTION_MAX = 8192, /* bytes of the data */
-    ATL_NBD_OPTION_GO = 7,
-    ATL_NBD_OPTION_STRUCTURED_REPLY = 8,
-    ATL_NBD_OPTION_SET_META_CONTEXT = 10,
-    ATL_NBD_REQUEST = 28,
-    ATL_NBD_REPLY = 16,
-    ATL_NBD_DATA_HEAD = 28,
-    ATL_NBD_STATUS_REPLY = 32,
-    ATL_NBD_ALLOCATION_ID = 1, /* the server's number for ATL_NBD_ALLOCATION */
-    ATL_NBD_READ_MAX = 32 << 20,
-};
+constexpr int ATL_NBD_OPTION_HEAD = 16;
+constexpr int ATL_NBD_OPTION_MAX = 8192; /* bytes of the data */
+constexpr int ATL_NBD_OPTION_GO = 7;
+constexpr int ATL_NBD_OPTION_STRUCTURED_REPLY = 8;
+constexpr int ATL_NBD_OPTION_SET_META_CONTEXT = 10;
+constexpr int ATL_NBD_REQUEST = 28;
+constexpr int ATL_NBD_REPLY = 16;
+constexpr int ATL_NBD_DATA_HEAD = 28;
+constexpr int ATL_NBD_STATUS_REPLY = 32;
+constexpr int ATL_NBD_ALLOCATION_ID = 1; /* the server's number for ATL_NBD_ALLOCATION */
+constexpr int ATL_NBD_READ_MAX = 32 << 20;
 
 #define ATL_NBD_ALLOCATION "base:allocation"
 
@@ -58,7 +56,7 @@ void atl_nbd_status_encode(const struct atl_nbd_read *range, uint32_t extent_byt
 
 /* --- a server that only takes writes --- */
 
-enum { ATL_NBD_SINK_GREETING = 152 };
+constexpr int ATL_NBD_SINK_GREETING = 152;
 /* The old style of greeting, after which the requests begin at once. It offers to write zeros. */
 void atl_nbd_sink_greeting_encode(uint64_t disk_bytes, uint8_t ret_greeting[ATL_NBD_SINK_GREETING]);
 /* Returns false unless the request writes within the disk. The data follows, unless it is zeros. */

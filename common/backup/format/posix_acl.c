@@ -6,7 +6,9 @@
 #include "backup/format/pxar_records.h"
 #include "pure/base/array.h"
 
-enum { VERSION = 2, HEADER_SIZE = 4, RULE_SIZE = 8 };
+constexpr int VERSION = 2;
+constexpr int HEADER_SIZE = 4;
+constexpr int RULE_SIZE = 8;
 
 void atl_posix_acl_add(struct atl_posix_acl *acl, enum atl_posix_acl_tag tag, uint64_t permissions,
                        uint64_t id, struct atl_arena *arena)

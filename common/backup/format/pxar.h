@@ -11,12 +11,10 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_PXAR_NAME_MAX = 4096,
-    ATL_PXAR_PATH_MAX = 1 << 16,
-    ATL_PXAR_DEPTH_MAX = 2048,
-    ATL_PXAR_HEADER_SIZE = 16,
-};
+constexpr int ATL_PXAR_NAME_MAX = 4096;
+constexpr int ATL_PXAR_PATH_MAX = 1 << 16;
+constexpr int ATL_PXAR_DEPTH_MAX = 2048;
+constexpr int ATL_PXAR_HEADER_SIZE = 16;
 
 /* The file types have the values of the bits S_IFMT, shifted down. */
 enum atl_pxar_kind {
@@ -31,7 +29,8 @@ enum atl_pxar_kind {
 };
 
 /* The bits of an entry's `flags` that Atoll saves and restores. */
-enum { ATL_PXAR_APPEND_ONLY = 0x10000, ATL_PXAR_IMMUTABLE = 0x400000 };
+constexpr int ATL_PXAR_APPEND_ONLY = 0x10000;
+constexpr int ATL_PXAR_IMMUTABLE = 0x400000;
 
 struct atl_pxar_xattr {
     const char *name;

@@ -7,7 +7,9 @@
 #include "backup/format/pxar_records.h"
 #include "pure/base/array.h"
 
-enum { RECORD_MAX = 1 << 17, ATTRIBUTE_BYTES_MAX = 16 << 20, CHILDREN_MAX = 1 << 24 };
+constexpr int RECORD_MAX = 1 << 17;
+constexpr int ATTRIBUTE_BYTES_MAX = 16 << 20;
+constexpr int CHILDREN_MAX = 1 << 24;
 #define OFFSET_MAX ((uint64_t)INT64_MAX)
 
 struct atl_pxar_reader {

@@ -30,7 +30,9 @@
 
 #define PXAR_CAPABILITY_XATTR  "security.capability"
 
-enum { PXAR_ENTRY_SIZE = 40, PXAR_ITEM_SIZE = 24, PXAR_KIND_SHIFT = 12 };
+constexpr int PXAR_ENTRY_SIZE = 40;
+constexpr int PXAR_ITEM_SIZE = 24;
+constexpr int PXAR_KIND_SHIFT = 12;
 
 /* An item of the table at the end of a folder. */
 struct pxar_item {

@@ -7,7 +7,7 @@
 #define NAME_BYTES "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
 #define TIME_MAX   INT64_C(253402300799) /* the end of the year 9999 */
 
-enum { DAY_SECONDS = 86400 };
+constexpr int DAY_SECONDS = 86400;
 
 bool atl_pbs_type_valid(const char *type)
 {

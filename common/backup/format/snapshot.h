@@ -5,13 +5,11 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_PBS_NAME_SIZE = 128,     /* an id or a file name, with the NUL */
-    ATL_PBS_TIME_TEXT_SIZE = 21, /* "2026-01-31T11:00:00Z" */
-    ATL_PBS_SNAPSHOT_TEXT_SIZE = 160,
-    ATL_PBS_NAMESPACE_DEPTH_MAX = 7,
-    ATL_PBS_NAMESPACE_SIZE = 257,
-};
+constexpr int ATL_PBS_NAME_SIZE = 128;     /* an id or a file name, with the NUL */
+constexpr int ATL_PBS_TIME_TEXT_SIZE = 21; /* "2026-01-31T11:00:00Z" */
+constexpr int ATL_PBS_SNAPSHOT_TEXT_SIZE = 160;
+constexpr int ATL_PBS_NAMESPACE_DEPTH_MAX = 7;
+constexpr int ATL_PBS_NAMESPACE_SIZE = 257;
 
 struct atl_pbs_snapshot {
     char type[8]; /* "vm", "ct" or "host" */

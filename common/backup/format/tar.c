@@ -7,16 +7,21 @@
 #include "backup/format/posix_acl.h"
 
 /* Offsets in a header. */
-enum { NAME = 0, MODE = 100, UID = 108, GID = 116, SIZE = 124, MTIME = 136, CHECKSUM = 148, TYPE = 156 };
-enum {
-    LINK = 157,
-    MAGIC = 257,
-    MAJOR = 329,
-    MINOR = 337,
-    TEXT_MAX = 100,
-    SHORT_DIGITS = 7,
-    LONG_DIGITS = 11
-};
+constexpr int NAME = 0;
+constexpr int MODE = 100;
+constexpr int UID = 108;
+constexpr int GID = 116;
+constexpr int SIZE = 124;
+constexpr int MTIME = 136;
+constexpr int CHECKSUM = 148;
+constexpr int TYPE = 156;
+constexpr int LINK = 157;
+constexpr int MAGIC = 257;
+constexpr int MAJOR = 329;
+constexpr int MINOR = 337;
+constexpr int TEXT_MAX = 100;
+constexpr int SHORT_DIGITS = 7;
+constexpr int LONG_DIGITS = 11;
 
 struct member {
     char header[ATL_TAR_BLOCK];

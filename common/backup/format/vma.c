@@ -7,26 +7,24 @@
 
 #include "pure/base/big_endian.h"
 
-enum {
-    AT_VERSION = 4,
-    AT_UUID = 8,
-    AT_TIME = 24,
-    AT_HEADER_SUM = 32,
-    AT_BLOBS_OFFSET = 48,
-    AT_BLOBS_SIZE = 52,
-    AT_HEADER_SIZE = 56,
-    AT_FILE_NAMES = 2044,
-    AT_FILE_DATA = 3068,
-    AT_DEVICES = 4096,
-    DEVICE_ENTRY = 32,
-    TABLES_SIZE = 12288,
-    HEADER_MAX = 32 << 20,
-    AT_BLOCK_COUNT = 6,
-    AT_EXTENT_SUM = 24,
-    AT_CLUSTERS = 40,
-    SUM_SIZE = 16,
-    BLOCKS = ATL_VMA_CLUSTER / ATL_VMA_BLOCK,
-};
+constexpr int AT_VERSION = 4;
+constexpr int AT_UUID = 8;
+constexpr int AT_TIME = 24;
+constexpr int AT_HEADER_SUM = 32;
+constexpr int AT_BLOBS_OFFSET = 48;
+constexpr int AT_BLOBS_SIZE = 52;
+constexpr int AT_HEADER_SIZE = 56;
+constexpr int AT_FILE_NAMES = 2044;
+constexpr int AT_FILE_DATA = 3068;
+constexpr int AT_DEVICES = 4096;
+constexpr int DEVICE_ENTRY = 32;
+constexpr int TABLES_SIZE = 12288;
+constexpr int HEADER_MAX = 32 << 20;
+constexpr int AT_BLOCK_COUNT = 6;
+constexpr int AT_EXTENT_SUM = 24;
+constexpr int AT_CLUSTERS = 40;
+constexpr int SUM_SIZE = 16;
+constexpr int BLOCKS = ATL_VMA_CLUSTER / ATL_VMA_BLOCK;
 
 static const uint8_t header_magic[4] = {'V', 'M', 'A', 0};
 static const uint8_t extent_magic[4] = {'V', 'M', 'A', 'E'};

@@ -9,16 +9,14 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_VMA_BLOCK = 4096,
-    ATL_VMA_CLUSTER = 65536,
-    ATL_VMA_SLOTS = 256, /* of files, and of devices; device 0 does not exist */
-    ATL_VMA_FILE_MAX = 65535,
-    ATL_VMA_PREFIX = 512, /* bytes that atl_vma_header_size() needs */
-    ATL_VMA_EXTENT_HEAD = 512,
-    ATL_VMA_EXTENT_CLUSTERS = 59,
-    ATL_VMA_EXTENT_MAX = ATL_VMA_EXTENT_HEAD + ATL_VMA_EXTENT_CLUSTERS * ATL_VMA_CLUSTER,
-};
+constexpr int ATL_VMA_BLOCK = 4096;
+constexpr int ATL_VMA_CLUSTER = 65536;
+constexpr int ATL_VMA_SLOTS = 256; /* of files, and of devices; device 0 does not exist */
+constexpr int ATL_VMA_FILE_MAX = 65535;
+constexpr int ATL_VMA_PREFIX = 512; /* bytes that atl_vma_header_size() needs */
+constexpr int ATL_VMA_EXTENT_HEAD = 512;
+constexpr int ATL_VMA_EXTENT_CLUSTERS = 59;
+constexpr int ATL_VMA_EXTENT_MAX = ATL_VMA_EXTENT_HEAD + ATL_VMA_EXTENT_CLUSTERS * ATL_VMA_CLUSTER;
 #define ATL_VMA_TOTAL_MAX (UINT64_C(1) << 47) /* bytes of all devices together */
 
 /* A slot without a name is unused. All pointers are borrowed. */

@@ -9,7 +9,7 @@
 #include "backup/format/manifest.h"
 #include "http/core/exchange.h"
 
-enum { INDEX_FIELDS_BYTES = 80 };
+constexpr int INDEX_FIELDS_BYTES = 80;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -11,12 +11,10 @@
 #include "backup/connection.h"
 #include "backup/session.h"
 
-enum {
-    FRAME_HEADER_BYTES = 9,
-    SILENCE_MS = 3600000,
-    SMALL_REPLY_BYTES = 16,
-    BLOB_BYTES = 70000, /* more than the first window */
-};
+constexpr int FRAME_HEADER_BYTES = 9;
+constexpr int SILENCE_MS = 3600000;
+constexpr int SMALL_REPLY_BYTES = 16;
+constexpr int BLOB_BYTES = 70000; /* more than the first window */
 
 static const uint8_t *unread;
 static size_t unread_size, arrived_size;

@@ -2,7 +2,7 @@
 #include "backup/format/catalog.h"
 #include "pxar_memory.h"
 
-enum { ENTRIES_MAX = 64 };
+constexpr int ENTRIES_MAX = 64;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

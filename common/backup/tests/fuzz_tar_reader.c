@@ -5,7 +5,7 @@
 #include "backup/tar_reader.h"
 #include "io/fs.h"
 
-enum { STEPS_MAX = 64 };
+constexpr int STEPS_MAX = 64;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

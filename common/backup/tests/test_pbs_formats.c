@@ -272,7 +272,7 @@ static size_t cut_stream(const uint8_t *data, size_t size, size_t step, struct a
 
 static void cuts_depend_only_on_the_content(void **)
 {
-    enum { SIZE = 1 << 20 };
+    constexpr int SIZE = 1 << 20;
     ATL_FREE_AT_EXIT uint8_t *data = atl_alloc0(SIZE);
     uint64_t random = 1;
     for (size_t i = 0; i < SIZE - 50000; i++) {

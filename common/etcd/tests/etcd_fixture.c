@@ -13,13 +13,15 @@
 #include "etcd/etcd.h"
 #include "pure/base/buf.h"
 
-#define LIMIT (60 * ATL_SECOND)
+constexpr atl_ns LIMIT = 60 * ATL_SECOND;
 
 /* A port that was free a moment ago, and none that the kernel gives to a connection while the member is down.
  */
 static uint16_t free_port(void)
 {
-    enum { FIRST = 12000, COUNT = 16000, TRIES = 200 };
+    constexpr int FIRST = 12000;
+    constexpr int COUNT = 16000;
+    constexpr int TRIES = 200;
     for (int i = 0; i < TRIES; i++) {
         uint16_t random = 0;
         ssize_t got = getrandom(&random, sizeof random, 0);

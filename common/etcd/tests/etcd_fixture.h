@@ -5,7 +5,7 @@
 #include "grpc/grpc.h"
 #include "io/process.h"
 
-enum { ETCD_MEMBERS_MAX = 5 };
+constexpr int ETCD_MEMBERS_MAX = 5;
 
 struct etcd_member {
     char name[8];

@@ -11,7 +11,8 @@
 
 #include "grpc/frame.h"
 
-enum { CONNS_MAX = 64, HUGE_BYTES = 100000 };
+constexpr int CONNS_MAX = 64;
+constexpr int HUGE_BYTES = 100000;
 
 struct peer;
 

@@ -9,7 +9,7 @@
 #include "grpc/grpc.h"
 #include "server.h"
 
-#define LIMIT (20 * ATL_SECOND)
+constexpr atl_ns LIMIT = 20 * ATL_SECOND;
 
 struct seen {
     struct atl_grpc_end end;

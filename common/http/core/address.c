@@ -5,7 +5,7 @@
 
 #include "pure/base/fnv.h"
 
-enum { NETWORK_BYTES = 8 };
+constexpr int NETWORK_BYTES = 8;
 
 uint64_t atl_http_address_key(const struct atl_ip *address, uint64_t seed)
 {

@@ -6,7 +6,7 @@
 #include "pure/base/error.h"
 #include "pure/formats/ip.h"
 
-enum { ATL_HTTP_PROXIES_MAX = 64 };
+constexpr int ATL_HTTP_PROXIES_MAX = 64;
 
 /* All zero: no proxy is trusted. */
 struct atl_http_proxies {

@@ -3,7 +3,7 @@
 
 #include "pure/base/number.h"
 
-enum { DIGITS_MAX = 16 };
+constexpr int DIGITS_MAX = 16;
 enum state { SIZE, BEFORE_EXTENSION, EXTENSION, AFTER_DATA, TRAILER_START, TRAILER };
 
 static const struct atl_http_fault malformed = {400, "malformed chunked body"};

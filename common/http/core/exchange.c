@@ -8,7 +8,7 @@
 #include "http/core/chunked.h"
 #include "pure/base/text.h"
 
-enum { HEAD_MAX = 65536 };
+constexpr int HEAD_MAX = 65536;
 
 void atl_http_exchange_write(const struct atl_http_outgoing *request, struct atl_buf *out)
 {

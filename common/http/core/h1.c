@@ -6,7 +6,8 @@
 
 #include "pure/base/text.h"
 
-enum { METHOD_MAX = 24, REASON_MAX = 480 };
+constexpr int METHOD_MAX = 24;
+constexpr int REASON_MAX = 480;
 
 static const struct atl_http_fault bare_line = {400, "lines must end in CR LF"};
 static const struct atl_http_fault bad_line = {400, "bad request line"};

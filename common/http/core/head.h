@@ -5,7 +5,8 @@
 #include "pure/base/arena.h"
 #include "pure/base/base.h"
 
-enum { ATL_HTTP_HEADERS_MAX = 64, ATL_HTTP_HEAD_BYTES_MAX = 8192 };
+constexpr int ATL_HTTP_HEADERS_MAX = 64;
+constexpr int ATL_HTTP_HEAD_BYTES_MAX = 8192;
 
 /* The status and reason of a refusal. Always static data. */
 struct atl_http_fault {

@@ -9,10 +9,12 @@
 #include "http/core/h1.h"
 #include "http/server/internal.h"
 
-enum { READS_PER_ROUND = 8, SERVES_PER_ROUND = 4, WRITES_PER_ROUND = 64 };
+constexpr int READS_PER_ROUND = 8;
+constexpr int SERVES_PER_ROUND = 4;
+constexpr int WRITES_PER_ROUND = 64;
 
-#define LINGER_TIME  (30 * ATL_SECOND)
-#define LINGER_QUIET (2 * ATL_SECOND)
+constexpr atl_ns LINGER_TIME = 30 * ATL_SECOND;
+constexpr atl_ns LINGER_QUIET = 2 * ATL_SECOND;
 
 static void on_ready(void *user, unsigned int events);
 static void open_protocol(struct atl_http_conn *conn, const struct atl_http_protocol *protocol);

@@ -5,12 +5,10 @@
 
 #include "http/server/internal.h"
 
-enum {
-    SLICE = 128 << 10, /* bytes compressed in one go: about 1 ms */
-    HEADERS_MAX = 4,
-};
+constexpr int SLICE = 128 << 10; /* bytes compressed in one go: about 1 ms */
+constexpr int HEADERS_MAX = 4;
 
-#define ROUND_TIME (5 * ATL_MS)
+constexpr atl_ns ROUND_TIME = 5 * ATL_MS;
 
 struct atl_http_gzip {
     TAILQ_ENTRY(atl_http_gzip) link;

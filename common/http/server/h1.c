@@ -9,7 +9,7 @@
 #include "http/core/chunked.h"
 #include "http/server/internal.h"
 
-enum { AHEAD_MAX = 4096 }; /* bytes read during a request, to notice a disconnect */
+constexpr int AHEAD_MAX = 4096; /* bytes read during a request, to notice a disconnect */
 
 struct h1 {
     struct atl_buf in;

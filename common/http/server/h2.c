@@ -8,13 +8,11 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum {
-    FRAME_HEADER_BYTES = 9,
-    FEW_HEADERS = 16,  /* initial capacity */
-    RESETS_MAX = 1000, /* limit of cancelled streams minus finished streams */
-};
+constexpr int FRAME_HEADER_BYTES = 9;
+constexpr int FEW_HEADERS = 16;  /* initial capacity */
+constexpr int RESETS_MAX = 1000; /* limit of cancelled streams minus finished streams */
 
-#define ANSWERED_TIME (1 * ATL_SECOND) /* for a client to stop sending once it has its answer */
+constexpr atl_ns ANSWERED_TIME = 1 * ATL_SECOND; /* for a client to stop sending once it has its answer */
 
 static const struct atl_http_fault too_many = {431, "too many header lines (more than 64)"};
 static const struct atl_http_fault too_large = {431, "header fields are larger than 8 KiB"};

@@ -7,16 +7,14 @@
 
 #include "http/server.h"
 
-enum {
-    ATL_HTTP_RECORD = 16384,               /* bytes of one TLS record */
-    ATL_HTTP_OUT_TARGET = ATL_HTTP_RECORD, /* a protocol buffers this much before each write */
-    ATL_HTTP_IN_MAX = 16384,               /* HTTP/1: limit of unprocessed input */
-    ATL_HTTP_BULK_BYTES = 256 << 10,       /* of a frame or a write, for bulk data */
-    ATL_HTTP_LISTENERS_MAX = 4,
-    ATL_HTTP_SPARE_REQUESTS = 256,
-    ATL_HTTP_ADDRESS_BUCKETS = 16381, /* a prime, so that all bits of a key count */
-    ATL_HTTP_GZIP_FROM = 2048,        /* smaller answers are not compressed */
-};
+constexpr int ATL_HTTP_RECORD = 16384;               /* bytes of one TLS record */
+constexpr int ATL_HTTP_OUT_TARGET = ATL_HTTP_RECORD; /* a protocol buffers this much before each write */
+constexpr int ATL_HTTP_IN_MAX = 16384;               /* HTTP/1: limit of unprocessed input */
+constexpr int ATL_HTTP_BULK_BYTES = 256 << 10;       /* of a frame or a write, for bulk data */
+constexpr int ATL_HTTP_LISTENERS_MAX = 4;
+constexpr int ATL_HTTP_SPARE_REQUESTS = 256;
+constexpr int ATL_HTTP_ADDRESS_BUCKETS = 16381; /* a prime, so that all bits of a key count */
+constexpr int ATL_HTTP_GZIP_FROM = 2048;        /* smaller answers are not compressed */
 
 enum atl_http_request_state {
     ATL_HTTP_READING_HEAD,

@@ -6,14 +6,12 @@
 #include "http/server/internal.h"
 #include "pure/codec/json_write.h"
 
-enum {
-    KEPT_ARENA = 32 << 10, /* a spare request keeps memory up to here */
-    KEPT_BUFFER = 8 << 10,
-    SURE_ANSWER = 4 << 10,     /* never refused, so that the result of a change is not lost */
-    UNREAD_BYTES = 4 << 20,    /* more answers than this congest a connection */
-    UNPACKED_BYTES = 16 << 20, /* more than this congests the compression queue */
-    PROGRESS_BYTES = 1024,     /* a body must grow by this much within head_time */
-};
+constexpr int KEPT_ARENA = 32 << 10; /* a spare request keeps memory up to here */
+constexpr int KEPT_BUFFER = 8 << 10;
+constexpr int SURE_ANSWER = 4 << 10;     /* never refused, so that the result of a change is not lost */
+constexpr int UNREAD_BYTES = 4 << 20;    /* more answers than this congest a connection */
+constexpr int UNPACKED_BYTES = 16 << 20; /* more than this congests the compression queue */
+constexpr int PROGRESS_BYTES = 1024;     /* a body must grow by this much within head_time */
 
 static const struct atl_http_fault too_large = {501, "for data too large"};
 static const struct atl_http_fault no_space = {503,

@@ -17,12 +17,16 @@
 #include "http/server/internal.h"
 #include "io/random.h"
 
-enum { ACCEPTS_PER_ROUND = 64, BACKLOG = 4096, SPARE_DESCRIPTORS = 256, CROWD = 256 };
-enum { TRIM_BYTES = 8 << 20, UNSENT_BYTES = 128 << 10 };
+constexpr int ACCEPTS_PER_ROUND = 64;
+constexpr int BACKLOG = 4096;
+constexpr int SPARE_DESCRIPTORS = 256;
+constexpr int CROWD = 256;
+constexpr int TRIM_BYTES = 8 << 20;
+constexpr int UNSENT_BYTES = 128 << 10;
 
-#define SWEEP_PERIOD (250 * ATL_MS)
-#define ROUND_TIME   (10 * ATL_MS)
-#define TRIM_PERIOD  (2 * ATL_SECOND)
+constexpr atl_ns SWEEP_PERIOD = 250 * ATL_MS;
+constexpr atl_ns ROUND_TIME = 10 * ATL_MS;
+constexpr atl_ns TRIM_PERIOD = 2 * ATL_SECOND;
 
 /* Frees dead connections, except those still in the marked list. */
 static void free_dead_connections(struct atl_http_server *http)

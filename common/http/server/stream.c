@@ -4,7 +4,7 @@
 
 #include "http/server/internal.h"
 
-enum { KEPT_OUTPUT = 32 << 10 }; /* a drained stream keeps memory up to here */
+constexpr int KEPT_OUTPUT = 32 << 10; /* a drained stream keeps memory up to here */
 
 static void count_output(struct atl_http_request *request)
 {

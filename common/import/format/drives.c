@@ -10,7 +10,7 @@
 #include "import/format/machine.h"
 #include "pure/base/array.h"
 
-enum { BOOT_DISKS_MAX = 8 };
+constexpr int BOOT_DISKS_MAX = 8;
 
 static const struct bus {
     const char *name;

@@ -11,13 +11,11 @@
 #include "pure/formats/utf8.h"
 #include "pure/guest/hardware.h"
 
-enum {
-    NAME_LENGTH_MAX = 63,
-    DESCRIPTION_MAX = 8192,
-    PROCESSORS_MAX = 4096,
-    MEMORY_MIN_MIB = 16,
-    MEMORY_MAX_MIB = 64 << 20,
-};
+constexpr int NAME_LENGTH_MAX = 63;
+constexpr int DESCRIPTION_MAX = 8192;
+constexpr int PROCESSORS_MAX = 4096;
+constexpr int MEMORY_MIN_MIB = 16;
+constexpr int MEMORY_MAX_MIB = 64 << 20;
 
 enum atl_code atl_machine_add_disk(struct atl_machine *machine, struct atl_machine_disk disk,
                                    struct atl_error *err)

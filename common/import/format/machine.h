@@ -6,12 +6,10 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_MACHINE_DISKS_MAX = 41,
-    ATL_MACHINE_NICS_MAX = 32,
-    ATL_MACHINE_WARNINGS_MAX = 64,
-    ATL_MACHINE_SIZES_MAX = 32
-};
+constexpr int ATL_MACHINE_DISKS_MAX = 41;
+constexpr int ATL_MACHINE_NICS_MAX = 32;
+constexpr int ATL_MACHINE_WARNINGS_MAX = 64;
+constexpr int ATL_MACHINE_SIZES_MAX = 32;
 
 enum atl_machine_bus { ATL_MACHINE_IDE, ATL_MACHINE_SATA, ATL_MACHINE_SCSI, ATL_MACHINE_NVME };
 

@@ -26,7 +26,8 @@ enum resource_type {
     LOGICAL_DISK = 31,
 };
 
-enum { ITEMS_MAX = 1024, ADDRESS_MAX = 255 };
+constexpr int ITEMS_MAX = 1024;
+constexpr int ADDRESS_MAX = 255;
 
 struct reader {
     const struct atl_xml *envelope;

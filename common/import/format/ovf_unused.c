@@ -7,7 +7,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/text.h"
 
-enum { LIST_BYTES_MAX = 2000 };
+constexpr int LIST_BYTES_MAX = 2000;
 
 static void add_name(struct atl_buf *names, const char *name)
 {

@@ -15,7 +15,8 @@
 
 struct atl_warnings;
 
-enum { ATL_USERID_MAX = 64, ATL_ACL_PATH_MAX = 256 };
+constexpr int ATL_USERID_MAX = 64;
+constexpr int ATL_ACL_PATH_MAX = 256;
 
 struct atl_list { /* sorted, unique texts in an arena */
     const char **items;

@@ -10,7 +10,7 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
-enum { PERM_DEPTH_MAX = 8 };
+constexpr int PERM_DEPTH_MAX = 8;
 
 /* --- the index: paths with rules, and the pools of guests and storages --- */
 

@@ -9,7 +9,8 @@
 #include "pure/formats/lines.h"
 #include "pure/formats/url.h"
 
-enum { LINE_PARTS = 10, LINE_RULES_MAX = 100000 };
+constexpr int LINE_PARTS = 10;
+constexpr int LINE_RULES_MAX = 100000;
 
 /*
  * A faulty line is written back with this prefix. Otherwise a rule for a missing user would take effect when

@@ -7,7 +7,7 @@
 #include "atoll/bus/v1/identity.msg.h"
 #include "pure/codec/codec.h"
 
-enum { CLOCK_DIFFERENCE = 30 };
+constexpr int CLOCK_DIFFERENCE = 30;
 
 /* Signed together with its NUL, so that no other signature of the node's key can pass as an assertion. */
 static const char context[] = "atoll assertion v1";

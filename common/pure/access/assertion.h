@@ -8,13 +8,11 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_KEY_SIZE = 32, /* Ed25519, private seed or public key */
-    ATL_SIGNATURE_SIZE = 64,
-    ATL_NONCE_SIZE = 16,
-    ATL_ASSERTION_LIFE = 300, /* seconds */
-    ATL_ASSERTION_MAX = 2048, /* bytes, packed and signed */
-};
+constexpr int ATL_KEY_SIZE = 32; /* Ed25519, private seed or public key */
+constexpr int ATL_SIGNATURE_SIZE = 64;
+constexpr int ATL_NONCE_SIZE = 16;
+constexpr int ATL_ASSERTION_LIFE = 300; /* seconds */
+constexpr int ATL_ASSERTION_MAX = 2048; /* bytes, packed and signed */
 
 struct atl_assertion {
     const char *user;

@@ -7,7 +7,8 @@
 
 #include "pure/base/arena.h"
 
-enum { ATL_CONSOLE_TICKET_RANDOM = 24, ATL_CONSOLE_NODE_MAX = 128 };
+constexpr int ATL_CONSOLE_TICKET_RANDOM = 24;
+constexpr int ATL_CONSOLE_NODE_MAX = 128;
 
 char *atl_console_ticket_create(const char *prefix, const uint8_t random[ATL_CONSOLE_TICKET_RANDOM],
                                 const char *node, struct atl_arena *arena);

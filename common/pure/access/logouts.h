@@ -9,7 +9,7 @@
 
 #define ATL_LOGOUTS_FILE ".state/logouts"
 
-enum { ATL_LOGOUTS_MAX = 4096 };
+constexpr int ATL_LOGOUTS_MAX = 4096;
 
 bool atl_logouts_has(const char *list, size_t size, uint64_t session);
 

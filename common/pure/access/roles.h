@@ -6,7 +6,7 @@
 
 typedef uint64_t atl_privs; /* a set of privileges, one bit each */
 
-enum { ATL_PRIV_MAX = 64 };
+constexpr int ATL_PRIV_MAX = 64;
 
 /* The names, sorted; the index is the bit. */
 extern const char *const atl_priv_names[];

@@ -12,7 +12,8 @@
 #include "pure/codec/guest_identity.h"
 #include "pure/codec/pack.h"
 
-enum { READY_PHASE = 1, GUEST_ID_MAX = 9 };
+constexpr int READY_PHASE = 1;
+constexpr int GUEST_ID_MAX = 9;
 
 /* A record may outlive its guest, so several can have one id. */
 struct seat_record {

@@ -13,7 +13,8 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum { HASH_SIZE = 32, SIGNATURE_MAX = 1024 };
+constexpr int HASH_SIZE = 32;
+constexpr int SIGNATURE_MAX = 1024;
 
 static const char prefix_sha256[] = "sha256:";
 
@@ -160,7 +161,7 @@ static uint64_t number_of(const uint8_t bytes[8])
 
 uint64_t atl_ticket_session(const char *ticket)
 {
-    enum { DIGITS = 16 };
+    constexpr int DIGITS = 16;
     const char *mark = strstr(ticket, "::");
     uint8_t bytes[DIGITS / 2];
     if (mark == NULL || mark - ticket <= DIGITS || mark[-DIGITS - 1] != '.' ||

@@ -14,14 +14,12 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum {
-    ATL_TICKET_LIFE = 2 * 3600, /* seconds */
-    ATL_TICKET_GRACE = 300,     /* a clock may be that far behind the one that signed */
-    ATL_TICKET_MAX = 4096,
-    ATL_CSRF_KEY_SIZE = 32,
-    ATL_TOKEN_SALT_SIZE = 16,
-    ATL_TOKEN_SECRET_SIZE = 36, /* a UUID as text */
-};
+constexpr int ATL_TICKET_LIFE = 2 * 3600; /* seconds */
+constexpr int ATL_TICKET_GRACE = 300;     /* a clock may be that far behind the one that signed */
+constexpr int ATL_TICKET_MAX = 4096;
+constexpr int ATL_CSRF_KEY_SIZE = 32;
+constexpr int ATL_TOKEN_SALT_SIZE = 16;
+constexpr int ATL_TOKEN_SECRET_SIZE = 36; /* a UUID as text */
 
 struct atl_bytes {
     const uint8_t *data;

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FIRST_CHUNK = 4096, LARGEST_CHUNK = 1 << 20, ALIGNMENT = 16 };
+constexpr int FIRST_CHUNK = 4096;
+constexpr int LARGEST_CHUNK = 1 << 20;
+constexpr int ALIGNMENT = 16;
 
 struct atl_arena_chunk {
     struct atl_arena_chunk *older;

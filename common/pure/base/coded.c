@@ -7,7 +7,8 @@
 
 #include "pure/base/arena.h"
 
-enum { CODE_FENCE = 0x1f, CODED_FORMAT_MAX = 512 };
+constexpr int CODE_FENCE = 0x1f;
+constexpr int CODED_FORMAT_MAX = 512;
 
 static void write_coding(char coding[ATL_CODING_MAX], const struct atl_coded *coded, size_t text_length)
 {

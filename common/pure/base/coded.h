@@ -19,7 +19,9 @@
  */
 #define ATL_CODED(code, format) "\x1f" code "\x1f" format
 
-enum { ATL_CODING_MAX = 96, ATL_CODE_WORD_MAX = 40, ATL_CODED_VALUES_MAX = 6 };
+constexpr int ATL_CODING_MAX = 96;
+constexpr int ATL_CODE_WORD_MAX = 40;
+constexpr int ATL_CODED_VALUES_MAX = 6;
 
 /* Like vsnprintf(). The coding is "" if the format has no code, or if the text is cut. */
 ATL_PRINTF(4, 0)
@@ -48,7 +50,7 @@ struct atl_coded {
 /* Returns false if the coding is NULL, empty or damaged, or belongs to a text of another length. */
 bool atl_coding_read(const char *coding, const char *text, struct atl_coded *ret_coded);
 
-enum { ATL_CODED_TEXTS_MAX = 128 };
+constexpr int ATL_CODED_TEXTS_MAX = 128;
 
 struct atl_coded_text {
     char *text;

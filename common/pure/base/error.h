@@ -60,7 +60,8 @@ enum atl_reason {
     ATL_REASONS,
 };
 
-enum { ATL_FIELD_MAX = 64, ATL_TEXT_MAX = 512 };
+constexpr int ATL_FIELD_MAX = 64;
+constexpr int ATL_TEXT_MAX = 512;
 
 struct atl_error {
     enum atl_code code;
@@ -113,7 +114,7 @@ enum atl_reason atl_reason_from_number(uint64_t number);
 const char *atl_code_to_text(enum atl_code code);
 
 /* Errors of several parameters at once; a bounded list, further ones are counted only. */
-enum { ATL_ERRORS_MAX = 64 };
+constexpr int ATL_ERRORS_MAX = 64;
 struct atl_errors {
     size_t count;   /* entries used in items */
     size_t dropped; /* further errors that did not fit */

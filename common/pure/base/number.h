@@ -4,7 +4,7 @@
 
 #include "pure/base/base.h"
 
-enum { ATL_NUMBER_MAX = 32 }; /* size of any text written here, including the NUL */
+constexpr int ATL_NUMBER_MAX = 32; /* size of any text written here, including the NUL */
 
 /* Decimal with an optional sign; false when it is anything else or does not fit. */
 bool atl_int_from_text(const char *text, int64_t *ret_value);

@@ -5,7 +5,7 @@
 
 #include "pure/base/fnv.h"
 
-enum { WAYS = 4 };
+constexpr int WAYS = 4;
 
 static size_t set_of(uint64_t key)
 {

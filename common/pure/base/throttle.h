@@ -5,13 +5,11 @@
 
 #include "pure/base/base.h"
 
-enum {
-    ATL_THROTTLE_SLOTS = 4096,
-    ATL_FAILURES_MAX = 30,
-    ATL_CLIENT_FAILURES_MAX = 300,
-    ATL_USER_FAILURES_MAX = 60,
-    ATL_THROTTLE_KNOWN = 1024
-};
+constexpr int ATL_THROTTLE_SLOTS = 4096;
+constexpr int ATL_FAILURES_MAX = 30;
+constexpr int ATL_CLIENT_FAILURES_MAX = 300;
+constexpr int ATL_USER_FAILURES_MAX = 60;
+constexpr int ATL_THROTTLE_KNOWN = 1024;
 
 struct atl_throttle_slot {
     uint64_t key;

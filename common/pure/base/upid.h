@@ -4,7 +4,7 @@
 
 #include "pure/base/error.h"
 
-enum { ATL_UPID_MAX = 240 }; /* bytes with the final NUL: it is the name of a folder too */
+constexpr int ATL_UPID_MAX = 240; /* bytes with the final NUL: it is the name of a folder too */
 
 /* UPID:node:pid:pstart:start:type:id:user: with hexadecimal numbers. */
 struct atl_upid {

@@ -7,7 +7,9 @@
 #include "pure/codec/codec.h"
 #include "pure/formats/utf8.h"
 
-enum { TEXT_BYTES_MAX = 255, DETAILS_BYTES_MAX = 1024, VALUE_BYTES_MAX = 128 };
+constexpr int TEXT_BYTES_MAX = 255;
+constexpr int DETAILS_BYTES_MAX = 1024;
+constexpr int VALUE_BYTES_MAX = 128;
 
 /* Only these values are recorded: any other may hold a secret that its proto does not mark. */
 static const char shown[] =

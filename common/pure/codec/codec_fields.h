@@ -7,16 +7,14 @@
 
 #include "pure/codec/codec.h"
 
-enum {
-    ATL_CODEC_PARAMS_MAX = 1024,
-    ATL_CODEC_VALUE_MAX = 512 << 10,
-    ATL_CODEC_TEXT_MAX = 1 << 20, /* a configuration file */
-    ATL_CODEC_ANSWER_MAX = 16 << 20,
-    ATL_CODEC_DEPTH_MAX = 32,
-    ATL_CODEC_NAME_MAX = 128,
-    ATL_CODEC_ITEMS_MAX = 16384, /* per list */
-    ATL_CODEC_PARTS_MAX = 512,   /* per property string */
-};
+constexpr int ATL_CODEC_PARAMS_MAX = 1024;
+constexpr int ATL_CODEC_VALUE_MAX = 512 << 10;
+constexpr int ATL_CODEC_TEXT_MAX = 1 << 20; /* a configuration file */
+constexpr int ATL_CODEC_ANSWER_MAX = 16 << 20;
+constexpr int ATL_CODEC_DEPTH_MAX = 32;
+constexpr int ATL_CODEC_NAME_MAX = 128;
+constexpr int ATL_CODEC_ITEMS_MAX = 16384; /* per list */
+constexpr int ATL_CODEC_PARTS_MAX = 512;   /* per property string */
 
 /* Collects the faults of one decoding or validation. */
 struct atl_codec_faults {

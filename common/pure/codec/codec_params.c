@@ -122,7 +122,7 @@ void atl_form_encode(const struct atl_param *params, size_t count, struct atl_bu
 /* --- an index of names, made per call: some tables have two hundred fields
  * ---------------------------------- */
 
-enum { INDEX_FROM = 6 }; /* fewer parameters are found quicker by walking the table */
+constexpr int INDEX_FROM = 6; /* fewer parameters are found quicker by walking the table */
 
 struct entry {
     const char *name;

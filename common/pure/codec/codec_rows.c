@@ -7,8 +7,13 @@
 #include "pure/base/number.h"
 #include "pure/codec/codec_fields.h"
 
-enum { COLUMNS_MAX = 64, NUMBERS_MAX = 128, KEY_SIZE = 32, ROWS_MIN = 16, VARINT_MAX = 10, ROWS_AHEAD = 4 };
-enum { SAMPLE_BYTES_MAX = 512 * ROWS_MIN };
+constexpr int COLUMNS_MAX = 64;
+constexpr int NUMBERS_MAX = 128;
+constexpr int KEY_SIZE = 32;
+constexpr int ROWS_MIN = 16;
+constexpr int VARINT_MAX = 10;
+constexpr int ROWS_AHEAD = 4;
+constexpr int SAMPLE_BYTES_MAX = 512 * ROWS_MIN;
 enum wire { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2 };
 enum type { OTHER, FLAG, INT32, UINT32, INT64, UINT64, DOUBLE, TEXT };
 

@@ -31,7 +31,7 @@ static const char *setting_of(const struct atl_message *table, const struct atl_
 /* Ties each unused line to the value that its setting ended up with. Each tie copies that value. */
 void atl_codec_text_end(struct atl_codec_text_reader *text)
 {
-    enum { TIES_MAX = 16 };
+    constexpr int TIES_MAX = 16;
     for (size_t i = 0; i < text->count; i++) {
         const struct atl_section *section = &text->sections[i];
         for (size_t k = 0, ties = 0; k < section->unknown_count; k++) {

@@ -49,7 +49,7 @@ static void check_range(const struct checker *checker, const struct atl_field *f
 static void report_mismatch(const struct checker *checker, const struct atl_field *field, const char *name,
                             const char *value)
 {
-    enum { SHOWN_PATTERN_MAX = 80 };
+    constexpr int SHOWN_PATTERN_MAX = 80;
     if (strlen(field->pattern) > SHOWN_PATTERN_MAX && field->summary != NULL)
         atl_codec_fault(checker->faults, name,
                         ATL_CODED("pattern-summary", "value does not match the regex pattern, got %s. %s"),

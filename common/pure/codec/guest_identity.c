@@ -10,7 +10,8 @@
 
 #define MARK "#atoll-identity"
 
-enum { DIGITS = 2 * ATL_GUEST_IDENTITY_BYTES, VMID_DIGITS_MAX = 9 };
+constexpr int DIGITS = 2 * ATL_GUEST_IDENTITY_BYTES;
+constexpr int VMID_DIGITS_MAX = 9;
 
 static const char hex_digits[] = "0123456789abcdef";
 

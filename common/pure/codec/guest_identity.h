@@ -12,11 +12,9 @@
 
 #include "pure/base/arena.h"
 
-enum {
-    ATL_GUEST_IDENTITY_BYTES = 16,
-    ATL_GUEST_IDENTITY_SIZE = 2 * ATL_GUEST_IDENTITY_BYTES + 1, /* as text, with the NUL */
-    ATL_GUEST_IDENTITY_LINE_MAX = 80,
-};
+constexpr int ATL_GUEST_IDENTITY_BYTES = 16;
+constexpr int ATL_GUEST_IDENTITY_SIZE = 2 * ATL_GUEST_IDENTITY_BYTES + 1; /* as text, with the NUL */
+constexpr int ATL_GUEST_IDENTITY_LINE_MAX = 80;
 
 #define ATL_GUEST_IDENTITY_NEW "new" /* as a claim, it asks for a new identity */
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DEPTH_MAX = 8 };
+constexpr int DEPTH_MAX = 8;
 
 struct walk {
     uint32_t numbers[DEPTH_MAX + 1];

@@ -8,7 +8,7 @@
 
 #include "pure/codec/contract.h"
 
-enum { ATL_NEWER_MAX = 64 };
+constexpr int ATL_NEWER_MAX = 64;
 
 /*
  * Finds the first unknown field in the message or its nested messages. "#7.900" is field 900 of the message

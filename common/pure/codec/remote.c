@@ -70,7 +70,8 @@ enum atl_code atl_remote_request_write(const struct atl_rpc *rpc, const Protobuf
  * An unread member is an unknown field of its message, so it passes through any transport. The field has the
  * highest number, and holds a length of five bytes, the name and the text. Both end with a NUL.
  */
-enum { UNREAD_TAG = (1 << 29) - 1, LENGTH_BYTES = 5 };
+constexpr int UNREAD_TAG = (1 << 29) - 1;
+constexpr int LENGTH_BYTES = 5;
 
 void atl_codec_keep_unread(ProtobufCMessage *message, const char *name, const char *text,
                            struct atl_arena *arena)

@@ -36,7 +36,8 @@ uint64_t atl_cluster_limit_kib_s(const char *text, enum atl_transfer transfer)
 
 uint32_t atl_cluster_bin_days(const char *text)
 {
-    enum { USUAL_DAYS = 3, DAYS_MAX = 365 };
+    constexpr int USUAL_DAYS = 3;
+    constexpr int DAYS_MAX = 365;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Cluster__V1__Datacenter *options = decode_options(text, &arena);
     const uint32_t days = options->has_bin ? options->bin : USUAL_DAYS;

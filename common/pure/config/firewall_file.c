@@ -92,7 +92,7 @@ void atl_fw_entry_remove(struct atl_fw_section *section, size_t at, struct atl_a
 /* Equal rules have equal seeds, so one pass finds the next free id. */
 const char *atl_fw_new_id(const struct atl_fw_section *section, uint32_t seed, struct atl_arena *arena)
 {
-    enum { ID_MASK = 0xfffffff };
+    constexpr int ID_MASK = 0xfffffff;
     const char *id = atl_arena_format(arena, "r%07" PRIx32, seed & ID_MASK);
     if (atl_fw_entry_find(section, id) == NULL)
         return id;

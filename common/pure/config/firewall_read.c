@@ -10,7 +10,9 @@
 #include "pure/formats/ip.h"
 #include "pure/formats/lines.h"
 
-enum { ID_LENGTH = 8, SECTIONS_MAX = 2000, RULES_MAX = 5000 };
+constexpr int ID_LENGTH = 8;
+constexpr int SECTIONS_MAX = 2000;
+constexpr int RULES_MAX = 5000;
 
 struct reader {
     struct atl_fw_file *file;

@@ -2,7 +2,7 @@
 #ifndef ATL_PURE_NETWORK_CHANGE_H
 #define ATL_PURE_NETWORK_CHANGE_H
 
-enum { ATL_NETWORK_TOKEN_MAX = 64 };
+constexpr int ATL_NETWORK_TOKEN_MAX = 64;
 
 /* Exists until the change is confirmed or rolled back, and holds a token. ha-lrm then gives up its lock. */
 #define ATL_NETWORK_TRIAL_FILE "trial"

@@ -10,7 +10,7 @@
 #include "pure/config/firewall_file.h"
 #include "pure/config/reference_readers.h"
 
-enum { USERS_NAMED = 10 };
+constexpr int USERS_NAMED = 10;
 
 /* --- formats --- */
 

@@ -6,7 +6,12 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { MINUTE = 60, HOUR = 3600, DAY = 86400, WORDS_MAX = 4, DIGITS_MAX = 4, ALL_HOURS = (1 << 24) - 1 };
+constexpr int MINUTE = 60;
+constexpr int HOUR = 3600;
+constexpr int DAY = 86400;
+constexpr int WORDS_MAX = 4;
+constexpr int DIGITS_MAX = 4;
+constexpr int ALL_HOURS = (1 << 24) - 1;
 #define TIME_MAX INT64_C(8078572800) /* the end of ATL_CALENDAR_YEAR_MAX */
 
 struct unit {
@@ -227,7 +232,7 @@ struct atl_date atl_calendar_date(int64_t day)
 /* Returns 0 if the day matches. Otherwise that many days from it on do not match. */
 static int count_skipped_days(const struct atl_calendar *calendar, int64_t day)
 {
-    enum { SHORTEST_MONTH = 28 };
+    constexpr int SHORTEST_MONTH = 28;
     const struct atl_date date = atl_calendar_date(day);
     const int rest_of_month = date.day < SHORTEST_MONTH ? SHORTEST_MONTH + 1 - date.day : 1;
     if (!has_bit(calendar->years, date.year - ATL_CALENDAR_YEAR_MIN))

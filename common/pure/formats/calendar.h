@@ -7,7 +7,9 @@
 
 #include "pure/base/error.h"
 
-enum { ATL_CALENDAR_YEAR_MIN = 1970, ATL_CALENDAR_YEAR_MAX = 2225, ATL_CALENDAR_TEXT_MAX = 128 };
+constexpr int ATL_CALENDAR_YEAR_MIN = 1970;
+constexpr int ATL_CALENDAR_YEAR_MAX = 2225;
+constexpr int ATL_CALENDAR_TEXT_MAX = 128;
 
 /* Sets of bits. Bit 0 is Monday, ATL_CALENDAR_YEAR_MIN, January, the first day, or 0. */
 struct atl_calendar {

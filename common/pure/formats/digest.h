@@ -8,7 +8,7 @@
 #include "pure/base/base.h"
 #include "pure/base/error.h"
 
-enum { ATL_DIGEST_SIZE = 41 }; /* with the NUL */
+constexpr int ATL_DIGEST_SIZE = 41; /* with the NUL */
 
 void atl_digest(const char *text, size_t length, char ret_digest[ATL_DIGEST_SIZE]);
 

@@ -165,7 +165,7 @@ static const struct format formats[] = {
     {"urlencoded", "[A-Za-z0-9_.!~*'()%-]*", NULL, "URL-encoded text"},
 };
 
-enum { NAME_MAX_LENGTH = 63 };
+constexpr int NAME_MAX_LENGTH = 63;
 
 static int compare_names(const void *name, const void *format)
 {

@@ -60,7 +60,7 @@ static bool is_network(bool is_v6, const char *value, size_t length, int shortes
     return bits >= shortest && bits <= (is_v6 ? 128 : 32);
 }
 
-enum { SHORTEST_PREFIX = 8 }; /* shorter prefixes are accepted only by FullRangeCIDR */
+constexpr int SHORTEST_PREFIX = 8; /* shorter prefixes are accepted only by FullRangeCIDR */
 
 bool atl_format_cidr4(const char *value, size_t length)
 {

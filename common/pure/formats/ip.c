@@ -7,7 +7,9 @@
 #include "pure/base/big_endian.h"
 #include "pure/base/number.h"
 
-enum { MAPPED_BYTES = 12, ADDRESS_BITS = 128, PREFIX_DIGITS_MAX = 3 };
+constexpr int MAPPED_BYTES = 12;
+constexpr int ADDRESS_BITS = 128;
+constexpr int PREFIX_DIGITS_MAX = 3;
 
 static const struct atl_ip mapped = {.bytes = {[10] = 0xff, [11] = 0xff}};
 

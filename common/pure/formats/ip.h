@@ -4,7 +4,7 @@
 
 #include "pure/base/arena.h"
 
-enum { ATL_IP_TEXT_MAX = 46 }; /* with the final NUL */
+constexpr int ATL_IP_TEXT_MAX = 46; /* with the final NUL */
 
 struct atl_ip {
     uint8_t bytes[16]; /* IPv6; IPv4 is mapped to ::ffff:a.b.c.d */

@@ -5,14 +5,12 @@
 #include <pcre2.h>
 #include <string.h>
 
-enum {
-    SLOTS = 1024, /* a power of two, twice the number of patterns in the contract */
-    PROBES = 8,
-    PATTERN_MAX = 4096,
-    MATCH_LIMIT = 200000,
-    DEPTH_LIMIT = 2000,
-    HEAP_LIMIT_KIB = 4096,
-};
+constexpr int SLOTS = 1024; /* a power of two, twice the number of patterns in the contract */
+constexpr int PROBES = 8;
+constexpr int PATTERN_MAX = 4096;
+constexpr int MATCH_LIMIT = 200000;
+constexpr int DEPTH_LIMIT = 2000;
+constexpr int HEAP_LIMIT_KIB = 4096;
 
 static struct {
     struct {

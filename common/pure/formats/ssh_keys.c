@@ -37,7 +37,7 @@ static bool add_key(const char *line, struct atl_arena *arena, struct atl_buf *o
 
 static void warn_invalid_key(char *line, uint32_t number, struct atl_warnings *warnings)
 {
-    enum { SHOWN_MAX = 24 }; /* a longer word may be a part of a private key */
+    constexpr int SHOWN_MAX = 24; /* a longer word may be a part of a private key */
     if (strstr(line, "PRIVATE KEY") != NULL || strstr(line, "PuTTY-User-Key-File") != NULL) {
         atl_warnings_add(warnings, number, NULL, "this is a private key; give the public key (.pub)");
     } else if (strstr(line, "BEGIN SSH2 PUBLIC KEY") != NULL) {

@@ -15,13 +15,14 @@
 /* The release that has brought this format. */
 #define ATL_STORED_FORMAT_RELEASE "0.4"
 
-enum {
-    ATL_STORED_FORMAT_UNNUMBERED = 5,  /* a tree without the file has this format or an earlier one */
-    ATL_STORED_FORMAT_UNWATCHED = 6,   /* all managers of HA know the flag `unwatched` of a heartbeat */
-    ATL_STORED_FORMAT_SAFE_REALMS = 6, /* a directory's realm has the safe defaults */
-    ATL_STORED_FORMAT_SITE_GUESTS = 6, /* the rules on a guest of a site are bound to its identity */
-    ATL_STORED_FORMAT_SEPARATION = 6,  /* the firewall and the networks have their safe defaults */
-};
+constexpr int ATL_STORED_FORMAT_UNNUMBERED =
+    5; /* a tree without the file has this format or an earlier one */
+constexpr int ATL_STORED_FORMAT_UNWATCHED =
+    6; /* all managers of HA know the flag `unwatched` of a heartbeat */
+constexpr int ATL_STORED_FORMAT_SAFE_REALMS = 6; /* a directory's realm has the safe defaults */
+constexpr int ATL_STORED_FORMAT_SITE_GUESTS =
+    6;                                          /* the rules on a guest of a site are bound to its identity */
+constexpr int ATL_STORED_FORMAT_SEPARATION = 6; /* the firewall and the networks have their safe defaults */
 
 /*
  * Returns the number in the file. `bytes` is NULL if the file is missing. A damaged file gives UINT32_MAX,

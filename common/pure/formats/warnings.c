@@ -8,7 +8,8 @@
 #include "pure/base/error.h"
 #include "pure/formats/utf8.h"
 
-enum { WORD_MAX = 64, REASON_MAX = 256 };
+constexpr int WORD_MAX = 64;
+constexpr int REASON_MAX = 256;
 
 char *atl_text_sanitize(char *text)
 {

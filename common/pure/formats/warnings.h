@@ -4,7 +4,7 @@
 
 #include "pure/base/arena.h"
 
-enum { ATL_FILE_WARNINGS_MAX = 32 };
+constexpr int ATL_FILE_WARNINGS_MAX = 32;
 
 struct atl_warning {
     uint32_t line;      /* from 1; 0 means the whole file */

@@ -5,8 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FINAL = 0x80, RESERVED = 0x70, OPCODE = 0x0f, MASKED = 0x80, LENGTH = 0x7f };
-enum { LENGTH_16 = 126, LENGTH_64 = 127 };
+constexpr int FINAL = 0x80;
+constexpr int RESERVED = 0x70;
+constexpr int OPCODE = 0x0f;
+constexpr int MASKED = 0x80;
+constexpr int LENGTH = 0x7f;
+constexpr int LENGTH_16 = 126;
+constexpr int LENGTH_64 = 127;
 
 static size_t length_bytes(const uint8_t *header)
 {

@@ -15,7 +15,10 @@ enum atl_ws_opcode {
 
 enum atl_ws_event { ATL_WS_MORE, ATL_WS_GOT_PING, ATL_WS_GOT_CLOSE, ATL_WS_FAULT };
 
-enum { ATL_WS_CONTROL_MAX = 125, ATL_WS_MASK_SIZE = 4, ATL_WS_KEY_SIZE = 24, ATL_WS_ACCEPT_SIZE = 28 };
+constexpr int ATL_WS_CONTROL_MAX = 125;
+constexpr int ATL_WS_MASK_SIZE = 4;
+constexpr int ATL_WS_KEY_SIZE = 24;
+constexpr int ATL_WS_ACCEPT_SIZE = 28;
 
 /* Set from_client and leave the rest zero. */
 struct atl_ws_reader {

@@ -9,9 +9,13 @@
 #include "pure/codec/codec.h"
 #include "pure/storage/volid.h"
 
-enum { FILE_BYTES_MAX = 512 << 10 }; /* half of what a file of the tree can hold */
+constexpr int FILE_BYTES_MAX = 512 << 10; /* half of what a file of the tree can hold */
 /* The floor and the room for writes are parts of the capacity: 1/20, and together at most 1/5. */
-enum { FLOOR_PARTS = 20, FLOOR_GIB_MAX = 16, RESERVE_PARTS = 5, WRITES_S = 10, LATE_SPACE_MS = 40000 };
+constexpr int FLOOR_PARTS = 20;
+constexpr int FLOOR_GIB_MAX = 16;
+constexpr int RESERVE_PARTS = 5;
+constexpr int WRITES_S = 10;
+constexpr int LATE_SPACE_MS = 40000;
 
 /* --- records --- */
 

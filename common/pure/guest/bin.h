@@ -20,11 +20,9 @@
 #define ATL_BIN_PLACEHOLDER_MARK     "#atoll-bin "
 #define ATL_BIN_PLACEHOLDER_SETTINGS "\ncores: 1\nlock: destroyed\nmemory: 16\n"
 
-enum {
-    ATL_BIN_VMID = 1,
-    ATL_BIN_ENTRIES_MAX = 1000,
-    ATL_BIN_STATES_MAX = 3, /* of one guest, from before its rollbacks */
-};
+constexpr int ATL_BIN_VMID = 1;
+constexpr int ATL_BIN_ENTRIES_MAX = 1000;
+constexpr int ATL_BIN_STATES_MAX = 3; /* of one guest, from before its rollbacks */
 
 /* --- records --- */
 

@@ -9,7 +9,7 @@
 #include "pure/access/retired.h"
 #include "pure/codec/codec.h"
 
-enum { ATL_FORMER_GUESTS_MAX = 8 }; /* of one id */
+constexpr int ATL_FORMER_GUESTS_MAX = 8; /* of one id */
 
 struct atl_former_guest { /* each text may be NULL */
     const char *type;     /* "qemu" or "lxc" */

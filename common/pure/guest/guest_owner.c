@@ -10,7 +10,7 @@
 #include "pure/codec/codec.h"
 #include "pure/codec/guest_identity.h"
 
-enum { LAST_LIVING_PHASE = 1 }; /* of a record: preparing or ready */
+constexpr int LAST_LIVING_PHASE = 1; /* of a record: preparing or ready */
 
 /* A record may outlive its guest, so several can have one id. */
 struct recorded_member {

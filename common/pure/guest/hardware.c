@@ -8,7 +8,7 @@
 
 uint32_t atl_hardware_release(const char *text)
 {
-    enum { PART_MAX = 99 };
+    constexpr int PART_MAX = 99;
     if (text == NULL)
         return 0;
     const char *dash = strrchr(text, '-');

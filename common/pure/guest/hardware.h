@@ -5,7 +5,7 @@
 #include "atoll/qemu/v1/qemu.pb-c.h"
 #include "pure/base/arena.h"
 
-enum { ATL_HARDWARE_VERSION = 3 }; /* the newest `hardware-version` */
+constexpr int ATL_HARDWARE_VERSION = 3; /* the newest `hardware-version` */
 
 #define ATL_QEMU_RELEASE(major, minor) ((major) * 100U + (minor))
 /* Returns the release in "7.2.22" or "pc-q35-7.2+pve1". Returns 0 for NULL and for a text without one. */

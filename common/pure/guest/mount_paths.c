@@ -13,7 +13,8 @@
 #define FOLDER_MARK  ".folder"
 #define NODE_SECRETS "priv/.nodes/"
 
-enum { STORED_PATH_MAX = 1000, STORED_PART_MAX = 255 };
+constexpr int STORED_PATH_MAX = 1000;
+constexpr int STORED_PART_MAX = 255;
 
 /* Returns the rest after "nodes/NODE/", or "". */
 static const char *skip_node(const char *path)

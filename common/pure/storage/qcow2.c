@@ -5,7 +5,9 @@
 
 #include "pure/base/big_endian.h"
 
-enum { VERSION_2_BYTES = 72, VERSION_3_BYTES = 104, NAME_MAX_BYTES = 1023 };
+constexpr int VERSION_2_BYTES = 72;
+constexpr int VERSION_3_BYTES = 104;
+constexpr int NAME_MAX_BYTES = 1023;
 
 static const uint32_t backing_format_extension = 0xe2792aca;
 

@@ -7,7 +7,7 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum { DAY = 86400 };
+constexpr int DAY = 86400;
 
 static const char *const rule_names[ATL_KEEP_RULES + 1] = {
     "keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly", "keep-all"};

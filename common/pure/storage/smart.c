@@ -8,7 +8,11 @@
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
-enum { LIFE_WARNING = 10, HOT_CELSIUS = 70, ATTRIBUTES_MAX = 256, PENDING_ID = 197, WD_WEAR_ID = 230 };
+constexpr int LIFE_WARNING = 10;
+constexpr int HOT_CELSIUS = 70;
+constexpr int ATTRIBUTES_MAX = 256;
+constexpr int PENDING_ID = 197;
+constexpr int WD_WEAR_ID = 230;
 
 static void warn_of_count(Atoll__Disk__V1__Smart *smart, int64_t count, const char *what,
                           struct atl_arena *arena)

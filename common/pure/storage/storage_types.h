@@ -49,9 +49,10 @@ struct atl_storage_type {
 };
 
 /* A storage keeps this many unpacked templates, for this time. */
-enum { ATL_KEPT_TEMPLATES_MAX = 8, ATL_KEPT_TEMPLATE_LIFE_S = 7 * 24 * 3600 };
+constexpr int ATL_KEPT_TEMPLATES_MAX = 8;
+constexpr int ATL_KEPT_TEMPLATE_LIFE_S = 7 * 24 * 3600;
 /* Kept images leave a fuller storage, before it warns and before the entries of the bin. */
-enum { ATL_KEPT_IMAGES_USED_PERCENT = 75 };
+constexpr int ATL_KEPT_IMAGES_USED_PERCENT = 75;
 
 /* Returns NULL for an unknown name. */
 const struct atl_storage_type *atl_storage_type_find(const char *name);

@@ -6,7 +6,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { VOLID_MAX = 640 };
+constexpr int VOLID_MAX = 640;
 
 /* The guest id at the start of the text, if `end` follows it; else 0. */
 static uint32_t guest_id(const char *text, char end)

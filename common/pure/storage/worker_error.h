@@ -4,7 +4,7 @@
 
 #include "pure/base/error.h"
 
-enum { ATL_WORKER_VERSION = 1 };
+constexpr int ATL_WORKER_VERSION = 1;
 
 /* A code without a word of its own is "failed". */
 const char *atl_worker_error_to_text(enum atl_code code);

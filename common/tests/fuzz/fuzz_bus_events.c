@@ -6,7 +6,9 @@
 #include "fuzz_bus_peer.h"
 #include "pure/base/pb.h"
 
-enum { FRAMES_MAX = 64, KINDS = 2, INPUTS_PER_BUS = 256 };
+constexpr int FRAMES_MAX = 64;
+constexpr int KINDS = 2;
+constexpr int INPUTS_PER_BUS = 256;
 static const char *const topics[] = {"vm/1", "vm/2", "ct/1", "ct", "vm/", "node/x", "", "beat"};
 
 static struct heard {

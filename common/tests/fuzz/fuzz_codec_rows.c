@@ -7,7 +7,8 @@
 #include "pure/codec/codec_fields.h"
 #include "pure/codec/codec_rows.h"
 
-enum { INPUT_MAX = 512, COPIES = 16 };
+constexpr int INPUT_MAX = 512;
+constexpr int COPIES = 16;
 
 static void encode_each_row(const struct atl_field *rows, const ProtobufCMessage *list, struct atl_buf *out)
 {

@@ -8,7 +8,7 @@
 #include "tool/apt.h"
 #include "tool/qmp.h"
 
-enum { SOCKET_HOLDS_BYTES = 16384 };
+constexpr int SOCKET_HOLDS_BYTES = 16384;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@
 
 #include "pure/formats/json_read.h"
 
-enum { COMMANDS_MAX = 100 };
+constexpr int COMMANDS_MAX = 100;
 
 /* These need a connection of their own: for a stream, or to detect that a change has cut the client off. */
 static bool needs_own_request(const struct atl_rpc *rpc)

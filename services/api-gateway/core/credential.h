@@ -4,7 +4,7 @@
 
 #include "http/core/head.h"
 
-enum { GATEWAY_CREDENTIAL_MAX = 4096 };
+constexpr int GATEWAY_CREDENTIAL_MAX = 4096;
 
 enum gateway_credential_kind {
     GATEWAY_NO_CREDENTIAL,

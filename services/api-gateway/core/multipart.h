@@ -7,13 +7,11 @@
 
 #include "http/core/head.h"
 
-enum {
-    GATEWAY_BOUNDARY_MAX = 70, /* RFC 2046 */
-    GATEWAY_PART_HEAD_MAX = 4096,
-    GATEWAY_FIELD_MAX = 4096,
-    GATEWAY_PARTS_MAX = 16,
-    GATEWAY_PART_NAME_MAX = 256,
-};
+constexpr int GATEWAY_BOUNDARY_MAX = 70; /* RFC 2046 */
+constexpr int GATEWAY_PART_HEAD_MAX = 4096;
+constexpr int GATEWAY_FIELD_MAX = 4096;
+constexpr int GATEWAY_PARTS_MAX = 16;
+constexpr int GATEWAY_PART_NAME_MAX = 256;
 
 enum gateway_part_kind {
     GATEWAY_PART_MORE,  /* all bytes are used up: feed more */

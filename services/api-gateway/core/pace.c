@@ -1,9 +1,12 @@
 /* Limits the concurrent calls of a method. */
 #include "core/pace.h"
 
-enum { IN_FLIGHT_BYTES = 8 << 20, UNKNOWN_BYTES = 1 << 20, SMALL_BYTES = 32 << 10, DECAY = 256 };
+constexpr int IN_FLIGHT_BYTES = 8 << 20;
+constexpr int UNKNOWN_BYTES = 1 << 20;
+constexpr int SMALL_BYTES = 32 << 10;
+constexpr int DECAY = 256;
 
-#define STALL_TIME ATL_SECOND
+constexpr atl_ns STALL_TIME = ATL_SECOND;
 
 static size_t expected_bytes(const struct gateway_pace *pace)
 {

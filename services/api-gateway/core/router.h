@@ -5,7 +5,8 @@
 #include "pure/base/arena.h"
 #include "pure/codec/contract.h"
 
-enum { GATEWAY_SEGMENTS_MAX = 24, GATEWAY_PATH_PARAMS_MAX = 8 };
+constexpr int GATEWAY_SEGMENTS_MAX = 24;
+constexpr int GATEWAY_PATH_PARAMS_MAX = 8;
 
 struct gateway_router;
 

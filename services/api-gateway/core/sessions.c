@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BUCKETS = 8192 };
+constexpr int BUCKETS = 8192;
 
 struct gateway_sessions {
     uint32_t buckets[BUCKETS]; /* index + 1 of the first of a chain */

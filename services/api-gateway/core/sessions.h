@@ -9,12 +9,10 @@
 #include "pure/base/base.h"
 #include "pure/base/revision.h"
 
-enum {
-    GATEWAY_SESSIONS_MAX = 4096,
-    GATEWAY_ASSERTION_MAX = 2048,
-    GATEWAY_DIGEST_SIZE = 32,
-    GATEWAY_USER_MAX = 160
-};
+constexpr int GATEWAY_SESSIONS_MAX = 4096;
+constexpr int GATEWAY_ASSERTION_MAX = 2048;
+constexpr int GATEWAY_DIGEST_SIZE = 32;
+constexpr int GATEWAY_USER_MAX = 160;
 
 struct gateway_session {
     uint8_t key[GATEWAY_DIGEST_SIZE];  /* SHA-256 of the credential */

@@ -4,7 +4,7 @@
 
 #include "http/core/head.h"
 
-enum { GATEWAY_STATIC_HEADERS_MAX = 8 };
+constexpr int GATEWAY_STATIC_HEADERS_MAX = 8;
 
 /* In the order of preference. */
 enum gateway_encoding { GATEWAY_BROTLI, GATEWAY_GZIP, GATEWAY_PLAIN, GATEWAY_ENCODINGS };

@@ -5,7 +5,8 @@
 
 #include "pure/base/base.h"
 
-enum { GATEWAY_TUNNEL_HEAD_MAX = 2048, GATEWAY_TUNNEL_TICKET_MAX = 512 };
+constexpr int GATEWAY_TUNNEL_HEAD_MAX = 2048;
+constexpr int GATEWAY_TUNNEL_TICKET_MAX = 512;
 
 /* Returns the size of the head, 0 if it is incomplete, or -1 if it is invalid or too long. */
 int gateway_tunnel_parse(const char *bytes, size_t size, char ret_ticket[GATEWAY_TUNNEL_TICKET_MAX]);

@@ -31,7 +31,8 @@
 #include "io/loop.h"
 #include "pure/codec/codec.h"
 
-enum { ROWS_MAX = 10000, TOKEN_SIZE = 32 };
+constexpr int ROWS_MAX = 10000;
+constexpr int TOKEN_SIZE = 32;
 
 struct backend {
     struct atl_loop *loop;

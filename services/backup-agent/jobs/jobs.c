@@ -14,7 +14,7 @@
 #include "io/log.h"
 
 #define DEFAULTS_FILE "/etc/vzdump.conf"
-enum { DEFAULTS_MAX = 64 << 10 };
+constexpr int DEFAULTS_MAX = 64 << 10;
 
 enum atl_code backup_jobs_read(const struct backup_agent *agent, struct atl_arena *arena,
                                struct atl_objects *ret_file, struct atl_error *err)

@@ -20,12 +20,15 @@
 #include "service/notify.h"
 #include "task/undone.h"
 
-enum { LOG_MAX = 4 << 20, DETAILS_MAX = 256 << 10, LOG_TAIL = 16 << 10, WAIT_MINUTES_MAX = 1000000 };
-#define POLL_PERIOD (250 * ATL_MS)
-#define SILENCE_MAX (10 * ATL_MINUTE) /* of compute-agent, while its task goes on */
+constexpr int LOG_MAX = 4 << 20;
+constexpr int DETAILS_MAX = 256 << 10;
+constexpr int LOG_TAIL = 16 << 10;
+constexpr int WAIT_MINUTES_MAX = 1000000;
+constexpr atl_ns POLL_PERIOD = 250 * ATL_MS;
+constexpr atl_ns SILENCE_MAX = 10 * ATL_MINUTE; /* of compute-agent, while its task goes on */
 /* Most guests are down by then, so no other backup has to overlap. */
-#define SHUTDOWN_GRACE (15 * ATL_SECOND)
-#define YIELD_MAX      (24 * ATL_HOUR) /* a task that has begun waits so long for each further turn */
+constexpr atl_ns SHUTDOWN_GRACE = 15 * ATL_SECOND;
+constexpr atl_ns YIELD_MAX = 24 * ATL_HOUR; /* a task that has begun waits so long for each further turn */
 
 enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task, struct atl_error *err)
 {

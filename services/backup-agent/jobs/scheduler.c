@@ -16,8 +16,9 @@
 #include "service/notify.h"
 
 /* The scheduler looks at least this often, because the wall clock and the time zone can change. */
-enum { PERIOD_SECONDS = 10, TIMEOUT_DEFAULT_SECONDS = 300 };
-#define WAKE_DELAY (20 * ATL_MS)
+constexpr int PERIOD_SECONDS = 10;
+constexpr int TIMEOUT_DEFAULT_SECONDS = 300;
+constexpr atl_ns WAKE_DELAY = 20 * ATL_MS;
 
 struct backup_scheduler {
     struct backup_jobs *jobs;

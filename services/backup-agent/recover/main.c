@@ -28,7 +28,8 @@ static const struct command {
     {"extract", 3, 4, backup_recover_extract}, {"key", 2, 2, backup_recover_key},
 };
 
-enum { KEYS_MAX = 1024, KEY_FILE_BYTES_MAX = 1 << 20 };
+constexpr int KEYS_MAX = 1024;
+constexpr int KEY_FILE_BYTES_MAX = 1 << 20;
 
 struct secrets {
     const char *key_files[KEYS_MAX];

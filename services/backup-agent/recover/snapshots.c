@@ -12,7 +12,7 @@
 #include "pure/base/text.h"
 #include "recover.h"
 
-enum { DEPTH_MAX = 2 * ATL_PBS_NAMESPACE_DEPTH_MAX + 3 };
+constexpr int DEPTH_MAX = 2 * ATL_PBS_NAMESPACE_DEPTH_MAX + 3;
 
 static enum atl_code open_source(const char *store, const char *path, struct atl_pbs_snapshot *name,
                                  struct atl_pbs_source *source, struct atl_error *err)

@@ -11,7 +11,10 @@
 #include "replication/replication.h"
 #include "service/notify.h"
 
-enum { ACTIVE_MAX = 4, POSTPONE_S = 5, REPLAN_S = 60, LOST_POLLS_MAX = 60 };
+constexpr int ACTIVE_MAX = 4;
+constexpr int POSTPONE_S = 5;
+constexpr int REPLAN_S = 60;
+constexpr int LOST_POLLS_MAX = 60;
 
 static const atl_ns poll_period = 500 * ATL_MS;
 
@@ -303,7 +306,7 @@ struct repair {
     size_t count;
 };
 
-enum { REPAIRS_MAX = 20 }; /* in one transaction */
+constexpr int REPAIRS_MAX = 20; /* in one transaction */
 
 static void delete_file(struct repair *repair, const struct atl_file *file)
 {

@@ -20,7 +20,10 @@
 #include "tls/cert.h"
 
 /* A stranger is a connection that has not shown valid credentials yet. */
-enum { CONNECTIONS_MAX = 256, STRANGERS_MAX = 96, CLIENT_STRANGERS_MAX = 32, BACKLOG = 128 };
+constexpr int CONNECTIONS_MAX = 256;
+constexpr int STRANGERS_MAX = 96;
+constexpr int CLIENT_STRANGERS_MAX = 32;
+constexpr int BACKLOG = 128;
 
 struct connection {
     struct backup_listener *listener;

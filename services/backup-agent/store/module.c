@@ -16,7 +16,7 @@
 #include "pure/codec/codec.h"
 #include "store/stores.h"
 
-enum { PASS_PERIOD_S = 2 };
+constexpr int PASS_PERIOD_S = 2;
 
 static Atoll__Datastore__V1__StoresFile *copy_file(const Atoll__Datastore__V1__StoresFile *file,
                                                    struct atl_arena *arena)

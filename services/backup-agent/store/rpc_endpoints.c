@@ -4,7 +4,7 @@
 #include "bus/handlers.h"
 #include "store/stores.h"
 
-enum { ENDPOINTS_MAX = 64 };
+constexpr int ENDPOINTS_MAX = 64;
 
 static enum atl_code list_endpoints(struct backup_stores *stores, struct atl_request *request,
                                     const Atoll__Datastore__V1__NodeRequest *, struct atl_error *err)

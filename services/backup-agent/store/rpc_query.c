@@ -10,11 +10,11 @@
 #include "pure/codec/preview.h"
 #include "store/stores.h"
 
-#define USAGE_TIMEOUT     (15 * ATL_SECOND)
-#define PROVIDER_TIMEOUT  (25 * ATL_SECOND)
-#define SNAPSHOTS_TIMEOUT (25 * ATL_SECOND)
+constexpr atl_ns USAGE_TIMEOUT = 15 * ATL_SECOND;
+constexpr atl_ns PROVIDER_TIMEOUT = 25 * ATL_SECOND;
+constexpr atl_ns SNAPSHOTS_TIMEOUT = 25 * ATL_SECOND;
 
-enum { QUERIES_MAX = 16 };
+constexpr int QUERIES_MAX = 16;
 
 struct backup_query { /* lives as long as the request */
     struct backup_query *next;

@@ -11,9 +11,9 @@
 #include "pure/access/assertion.h"
 #include "store/stores.h"
 
-#define CACHE_STEP (10 * ATL_MS)
+constexpr atl_ns CACHE_STEP = 10 * ATL_MS;
 
-enum { CACHE_STEPS_MAX = 1000 };
+constexpr int CACHE_STEPS_MAX = 1000;
 
 struct login_op { /* lives as long as the request */
     struct backup_stores *stores;
@@ -177,7 +177,7 @@ static void on_logged_in(const struct atl_reply *reply, void *user)
  * limit. */
 static void begin_login(struct atl_request *request, bool cancelled, void *user)
 {
-    enum { LOGINS_MAX = 16 };
+    constexpr int LOGINS_MAX = 16;
     struct login_op *op = user;
     struct atl_error error = {0};
     if (cancelled || atl_request_remaining(request) <= 0) {

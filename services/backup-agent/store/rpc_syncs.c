@@ -9,7 +9,7 @@
 #include "store/stores.h"
 #include "task/request.h"
 
-enum { SYNCS_MAX = 256 };
+constexpr int SYNCS_MAX = 256;
 
 /* Returns NULL after it has answered that there is no such job. */
 static Atoll__Datastore__V1__Sync *need_sync(const Atoll__Datastore__V1__StoresFile *file,

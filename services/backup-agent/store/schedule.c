@@ -14,8 +14,10 @@
 
 #define RUNNING "running"
 
-enum { GC_DELAY_DEFAULT = 120, GC_RETRY_SECONDS = 600, REVERIFY_DAYS_DEFAULT = 30 };
-enum { BUCKET_GC_RETRY_SECONDS = 6 * 3600 }; /* each try costs requests */
+constexpr int GC_DELAY_DEFAULT = 120;
+constexpr int GC_RETRY_SECONDS = 600;
+constexpr int REVERIFY_DAYS_DEFAULT = 30;
+constexpr int BUCKET_GC_RETRY_SECONDS = 6 * 3600; /* each try costs requests */
 
 /* Since when a store has had garbage. */
 struct backup_garbage {

@@ -10,7 +10,7 @@
 #include "io/scheduler.h"
 #include "store/state.h"
 
-enum { BACKUP_DEFAULT_PORT = 8007 };
+constexpr int BACKUP_DEFAULT_PORT = 8007;
 
 struct backup_listener;
 struct backup_query;

@@ -4,7 +4,8 @@
 #include "core/safety.h"
 #include "core/views.h"
 
-enum { DETAILS_MAX = 10, FULLEST_PERCENT = 75 };
+constexpr int DETAILS_MAX = 10;
+constexpr int FULLEST_PERCENT = 75;
 
 static const struct advice {
     const char *codes;

@@ -5,7 +5,9 @@
 
 #include "pure/base/number.h"
 
-enum { ERASURE = 3, DEFAULT_PGS = 128, METADATA_PGS = 32 };
+constexpr int ERASURE = 3;
+constexpr int DEFAULT_PGS = 128;
+constexpr int METADATA_PGS = 32;
 
 static void set(struct ceph_script *script, const char *pool, const char *name, const char *value)
 {

@@ -3,7 +3,7 @@
 
 #include "core/views.h"
 
-enum { ERASURE = 3 }; /* the type of a pool or a rule */
+constexpr int ERASURE = 3; /* the type of a pool or a rule */
 
 static json_object *find_by_id(json_object *list, const char *key, json_object *id)
 {
@@ -137,7 +137,7 @@ static Atoll__Ceph__V1__Rule *describe_rule(const struct ceph_state *state, json
 /* True if the item is or contains an OSD of this class. A NULL device_class matches every OSD. */
 static bool has_osd(json_object *tree, json_object *item, const char *device_class, unsigned int depth)
 {
-    enum { DEPTH_MAX = 16 };
+    constexpr int DEPTH_MAX = 16;
     json_object *id = NULL;
     if (strcmp(atl_json_text(item, "type"), "osd") == 0)
         return device_class == NULL || strcmp(atl_json_text(item, "device_class"), device_class) == 0;

@@ -11,7 +11,8 @@
 #include "pure/formats/digest.h"
 #include "pure/formats/lines.h"
 
-enum { MONITORS = 3, PGS_PER_OSD = 100 };
+constexpr int MONITORS = 3;
+constexpr int PGS_PER_OSD = 100;
 #define DISK_MIN_BYTES ((uint64_t)5 << 30) /* ceph-volume's limit */
 
 struct planner {

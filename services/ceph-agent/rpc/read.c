@@ -5,7 +5,7 @@
 #include "client.h"
 #include "pure/base/text.h"
 
-enum { LOG_LINES = 50 };
+constexpr int LOG_LINES = 50;
 
 struct view {
     ceph_view_fn *fn;
@@ -113,7 +113,7 @@ static enum atl_code show_log(struct atl_oneshot *call, const Atoll__Ceph__V1__L
 static enum atl_code show_releases(struct atl_oneshot *call, const Atoll__Ceph__V1__NodeRequest *,
                                    struct atl_error *err)
 {
-    enum { OLDEST = 16 };
+    constexpr int OLDEST = 16;
     static const char *const names[] = {"pacific", "quincy", "reef", "squid", "tentacle"};
     CEPH_CLIENT_AT_EXIT struct ceph_client ceph = {0};
     Atoll__Ceph__V1__Report *report = NULL;

@@ -5,7 +5,7 @@
 #include "pure/codec/pack.h"
 #include "rpc/checks.h"
 
-#define SURVEY_TIMEOUT ATL_MINUTE
+constexpr atl_ns SURVEY_TIMEOUT = ATL_MINUTE;
 
 struct survey {
     struct atl_arena *arena;

@@ -83,7 +83,7 @@ struct task_method {
  */
 static const char *make_task_id(const struct atl_oneshot *call, const void *input, const char *parameter)
 {
-    enum { ID_MAX = 60 };
+    constexpr int ID_MAX = 60;
     const char *text =
         parameter != NULL ? atl_message_text(call->rpc->input, input, parameter, call->arena) : NULL;
     if (text == NULL)

@@ -244,7 +244,7 @@ static enum atl_code plan_file_system(struct ceph_op *op, const char *name, uint
                                       struct ceph_script *script, struct ceph_script *undo,
                                       struct atl_error *err)
 {
-    enum { METADATA_PGS_MIN = 8 };
+    constexpr int METADATA_PGS_MIN = 8;
     char *const pools[] = {atl_arena_format(op->arena, "%s_data", name),
                            atl_arena_format(op->arena, "%s_metadata", name)};
     const struct atl_list sections = ceph_conf_daemons(op->state->conf, "mds", op->arena);

@@ -9,10 +9,11 @@
 #include "task/undone.h"
 #include "task/wait.h"
 
-enum { LOCK_TTL_MS = 60000, COMMAND_TRIES = 4 };
-#define LOCK_TIMEOUT (30 * ATL_MINUTE)
-#define ACT_TIMEOUT  (2 * ATL_HOUR) /* an installation may take an hour */
-#define POLL_PERIOD  (500 * ATL_MS)
+constexpr int LOCK_TTL_MS = 60000;
+constexpr int COMMAND_TRIES = 4;
+constexpr atl_ns LOCK_TIMEOUT = 30 * ATL_MINUTE;
+constexpr atl_ns ACT_TIMEOUT = 2 * ATL_HOUR; /* an installation may take an hour */
+constexpr atl_ns POLL_PERIOD = 500 * ATL_MS;
 
 static enum atl_code fail_stopped(struct atl_error *err)
 {

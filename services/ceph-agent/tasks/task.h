@@ -6,8 +6,8 @@
 #include "pure/codec/preview.h"
 #include "tree/treelock.h"
 
-#define CEPH_START_TIMEOUT (10 * ATL_MINUTE)
-#define CEPH_REPORT_DELAY  (6 * ATL_SECOND) /* the OSDs report placement groups every five seconds */
+constexpr atl_ns CEPH_START_TIMEOUT = 10 * ATL_MINUTE;
+constexpr atl_ns CEPH_REPORT_DELAY = 6 * ATL_SECOND; /* the OSDs report placement groups every five seconds */
 
 struct ceph_op {
     struct atl_task *task; /* NULL in a preview */

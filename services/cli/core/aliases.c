@@ -8,7 +8,8 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { WORDS_MAX = 12, HELP_COLUMN = 44 };
+constexpr int WORDS_MAX = 12;
+constexpr int HELP_COLUMN = 44;
 
 #define INTERNAL "Atoll's services do this themselves"
 

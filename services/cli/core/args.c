@@ -12,7 +12,7 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum { VERB_WORDS_MAX = 4 }; /* as in tools/contract/commands.py */
+constexpr int VERB_WORDS_MAX = 4; /* as in tools/contract/commands.py */
 
 struct reader {
     const struct cli_commands *commands;

@@ -77,12 +77,13 @@ struct cli_file_option {
 /* Returns such options of a command, which may be NULL. A NULL name ends the static list. */
 const struct cli_file_option *cli_file_options(const struct cli_command *command);
 
-enum { CLI_PARAMS_MAX = 512, CLI_TEXT_MAX = 65536 };
+constexpr int CLI_PARAMS_MAX = 512;
+constexpr int CLI_TEXT_MAX = 65536;
 
 /* The arguments IMAGE and NAME of such a method are optional, and so is its id. */
 bool cli_is_launch(const struct atl_rpc *rpc);
 
-enum { CLI_POSITIONALS = 16 };
+constexpr int CLI_POSITIONALS = 16;
 /*
  * Fills names with the positional parameters of a method, in order, and returns their count. The names are
  * static or live in the arena.

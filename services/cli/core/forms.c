@@ -12,7 +12,8 @@
 
 #define MEMBERS_TITLE "\nMembership information\n----------------------\n"
 
-enum { COLUMNS_MAX = 7, SNAPSHOT_NAME_WIDTH = 27 };
+constexpr int COLUMNS_MAX = 7;
+constexpr int SNAPSHOT_NAME_WIDTH = 27;
 
 enum cell_format {
     TEXT,
@@ -165,7 +166,7 @@ static int needed_width(const struct column *column, const char *title, json_obj
 /* The volumes and their sizes get the room that they need. A storage's name gets one blank more. */
 static void fit_widths(enum cli_form form, struct column *columns, json_object *list, size_t count)
 {
-    enum { SIZE_COLUMN = 3 };
+    constexpr int SIZE_COLUMN = 3;
     if (form == CLI_FORM_PVESM_STATUS)
         columns[0].width = -needed_width(&columns[0], "", list, count) - 1;
     if (form != CLI_FORM_PVESM_LIST)

@@ -8,7 +8,8 @@
 #include "pure/base/text.h"
 #include "pure/codec/preview.h"
 
-enum { EXEC_TIMEOUT_S = 30, SECONDS_MAX = 999999999 };
+constexpr int EXEC_TIMEOUT_S = 30;
+constexpr int SECONDS_MAX = 999999999;
 
 static const struct cli_link_option options[] = {
     {CLI_FORM_NONE, "output-format", "FORMAT", "text, json, json-pretty or yaml."},

@@ -7,7 +7,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { GIB_SHIFT = 30 };
+constexpr int GIB_SHIFT = 30;
 
 struct machine_op {
     struct cli_args *args;

@@ -9,7 +9,8 @@
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
-enum { EXIT_NO_GUEST = 2, EXIT_FAILED = 255 };
+constexpr int EXIT_NO_GUEST = 2;
+constexpr int EXIT_FAILED = 255;
 
 static bool changes_vm(const struct cli_command *command)
 {

@@ -4,7 +4,9 @@
 #include "core/view.h"
 #include "pure/base/text.h"
 
-enum { WIDTH_MIN = 40, NAME_WIDTH = 12, OPTIONS_SHOWN_MAX = 30 };
+constexpr int WIDTH_MIN = 40;
+constexpr int NAME_WIDTH = 12;
+constexpr int OPTIONS_SHOWN_MAX = 30;
 
 static const char first_screen[] =
     "atoll - manages virtual machines and containers on Linux hosts\n"

@@ -5,7 +5,8 @@
 #include "core/view.h"
 #include "pure/base/text.h"
 
-enum { WORD_MAX = 64, PREFIX_MIN = 3 };
+constexpr int WORD_MAX = 64;
+constexpr int PREFIX_MIN = 3;
 
 static bool is_same_letter(char a, char b)
 {

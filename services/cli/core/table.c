@@ -12,7 +12,9 @@
 #include "pure/base/text.h"
 #include "pure/formats/letters.h"
 
-enum { COLUMNS_MAX = 96, CUT_MIN = 12, BETWEEN = 2 };
+constexpr int COLUMNS_MAX = 96;
+constexpr int CUT_MIN = 12;
+constexpr int BETWEEN = 2;
 
 struct column {
     const char *name;

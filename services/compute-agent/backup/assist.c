@@ -22,8 +22,8 @@
 #include "pure/storage/retention.h"
 #include "tool/mail.h"
 
-enum { LINES_MAX = 1000 };
-#define MAIL_TIMEOUT (2 * ATL_MINUTE)
+constexpr int LINES_MAX = 1000;
+constexpr atl_ns MAIL_TIMEOUT = 2 * ATL_MINUTE;
 static enum atl_code read_task(struct compute_agent *compute, const Atoll__Backup__V1__FollowRequest *follow,
                                struct atl_arena *arena, Atoll__Backup__V1__FollowReply *reply,
                                struct atl_error *err)

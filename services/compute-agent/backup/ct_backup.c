@@ -11,7 +11,9 @@
 #include "io/process.h"
 #include "pure/codec/pack.h"
 
-enum { CONTENTS_BYTES_MAX = 2 << 20, DESCRIBE_LIMIT_S = 25, READERS_MAX = 32 };
+constexpr int CONTENTS_BYTES_MAX = 2 << 20;
+constexpr int DESCRIBE_LIMIT_S = 25;
+constexpr int READERS_MAX = 32;
 
 void compute_ct_backup_start(struct compute_agent *compute, struct atl_request *request,
                              const Atoll__Backup__V1__GuestBackup *backup)

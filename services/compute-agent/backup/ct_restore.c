@@ -25,7 +25,7 @@
 #include "pure/codec/pack.h"
 #include "pure/guest/tags.h"
 
-enum { WARNINGS_MAX = 128 };
+constexpr int WARNINGS_MAX = 128;
 
 struct restore_op { /* in the request's arena */
     struct compute_ct_module *module;

@@ -25,7 +25,7 @@
 #include "io/fs.h"
 #include "pure/base/number.h"
 
-enum { TAR_MAGIC_OFFSET = 257 };
+constexpr int TAR_MAGIC_OFFSET = 257;
 
 /* --- the journal --- */
 

@@ -29,7 +29,8 @@
 #include "task/undone.h"
 #include "tree/txn.h"
 
-enum { SETTLE_S = 1, IONICE_IDLE = 8 };
+constexpr int SETTLE_S = 1;
+constexpr int IONICE_IDLE = 8;
 
 #define UNLIMITED_BYTES (UINT64_C(1) << 40) /* stands for the size of a folder without a quota */
 

@@ -18,7 +18,9 @@
 #include "pure/base/text.h"
 #include "task/undone.h"
 
-enum { OUTPUT_MAX = 1 << 16, STEP_MS = 100, LOG_PERIOD_S = 30 };
+constexpr int OUTPUT_MAX = 1 << 16;
+constexpr int STEP_MS = 100;
+constexpr int LOG_PERIOD_S = 30;
 
 struct program {
     struct atl_task *task;

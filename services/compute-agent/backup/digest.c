@@ -14,7 +14,10 @@
 #include "pure/storage/archive_name.h"
 #include "task/undone.h"
 
-enum { DIGEST_BYTES = 32, DIGEST_DIGITS = 2 * DIGEST_BYTES, BLOCK_BYTES = 1 << 20, PROGRESS_BLOCKS = 256 };
+constexpr int DIGEST_BYTES = 32;
+constexpr int DIGEST_DIGITS = 2 * DIGEST_BYTES;
+constexpr int BLOCK_BYTES = 1 << 20;
+constexpr int PROGRESS_BLOCKS = 256;
 
 static void free_context(EVP_MD_CTX **context)
 {

@@ -5,7 +5,7 @@
 #include "atoll/backup/v1/file_restore.pb-c.h"
 #include "compute.h"
 
-enum { COMPUTE_FILE_SESSIONS_MAX = 4 };
+constexpr int COMPUTE_FILE_SESSIONS_MAX = 4;
 
 struct compute_file_restore {
     struct compute_agent *compute;

@@ -17,8 +17,9 @@
 #include "pure/formats/digest.h"
 #include "vm/vm.h"
 
-enum { QUEUE_MAX = 16, PIECE_BYTES = 256 << 10 };
-#define IDLE_TIME (10 * ATL_MINUTE)
+constexpr int QUEUE_MAX = 16;
+constexpr int PIECE_BYTES = 256 << 10;
+constexpr atl_ns IDLE_TIME = 10 * ATL_MINUTE;
 
 struct compute_file_session {
     struct compute_file_restore *module;

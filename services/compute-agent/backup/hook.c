@@ -12,8 +12,9 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
-enum { OUTPUT_MAX = 1 << 20, VARIABLES_MAX = 16 };
-#define HOOK_TIMEOUT (24 * 3600 * ATL_SECOND) /* a script may copy a whole archive */
+constexpr int OUTPUT_MAX = 1 << 20;
+constexpr int VARIABLES_MAX = 16;
+constexpr atl_ns HOOK_TIMEOUT = 24 * 3600 * ATL_SECOND; /* a script may copy a whole archive */
 
 /* Only root may be able to change the file and the folders above it. */
 static enum atl_code check_owner(const char *path, struct atl_error *err)

@@ -21,18 +21,16 @@
 #include "task/undone.h"
 #include "tree/txn.h"
 
-#define RECORDS     "%s/compute-agent/restore-tests"
-#define POLL_PERIOD (100 * ATL_MS)
+#define RECORDS "%s/compute-agent/restore-tests"
+constexpr atl_ns POLL_PERIOD = 100 * ATL_MS;
 
 /* High ids have no permissions, pools or jobs that were prepared for another guest. */
-enum {
-    VMID_FIRST = 999000000,
-    VMID_COUNT = 900000,
-    ATTEMPTS_MAX = 8,
-    STAY_UP_SECONDS = 10,
-    PARAMS_MAX = 12,
-    REQUEST_SECONDS_MAX = 240
-};
+constexpr int VMID_FIRST = 999000000;
+constexpr int VMID_COUNT = 900000;
+constexpr int ATTEMPTS_MAX = 8;
+constexpr int STAY_UP_SECONDS = 10;
+constexpr int PARAMS_MAX = 12;
+constexpr int REQUEST_SECONDS_MAX = 240;
 
 struct methods {
     bool is_vm;

@@ -18,7 +18,8 @@
 #include "io/loop_device.h"
 #include "tool/ext4.h"
 
-enum { MIB = 1 << 20, SPARE_BYTES = 32 * MIB };
+constexpr int MIB = 1 << 20;
+constexpr int SPARE_BYTES = 32 * MIB;
 
 /* --- the storage --- */
 

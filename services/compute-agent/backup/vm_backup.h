@@ -13,7 +13,7 @@
 
 struct json_object;
 
-enum { COMPUTE_VM_BACKUP_DISKS_MAX = 64 };
+constexpr int COMPUTE_VM_BACKUP_DISKS_MAX = 64;
 
 atl_task_fn compute_vm_task_backup, compute_vm_task_restore;
 

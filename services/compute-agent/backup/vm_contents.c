@@ -11,7 +11,8 @@
 #include "pure/codec/pack.h"
 #include "pure/storage/archive_name.h"
 
-enum { READERS_MAX = 32, OUTPUT_MAX = 2 << 20 };
+constexpr int READERS_MAX = 32;
+constexpr int OUTPUT_MAX = 2 << 20;
 
 struct contents_op { /* in the request's arena */
     struct compute_agent *compute;

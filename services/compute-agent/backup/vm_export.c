@@ -29,7 +29,8 @@
 #define EXPORT  "backup-"
 #define CHANGES "changes"
 
-enum { FDSET = 7100, REMOVE_TRIES = 600 };
+constexpr int FDSET = 7100;
+constexpr int REMOVE_TRIES = 600;
 
 static const char *add_prefix(struct compute_vm_task *worker, const char *prefix, const char *name)
 {

@@ -17,7 +17,7 @@
 #include "pure/storage/storage_types.h"
 #include "task/undone.h"
 
-enum { RESULT_MAX = 1 << 20 };
+constexpr int RESULT_MAX = 1 << 20;
 
 /* --- the volumes --- */
 

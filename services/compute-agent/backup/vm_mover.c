@@ -16,7 +16,9 @@
 #include "pure/codec/pack.h"
 #include "tool/qemu.h"
 
-enum { FIRST_PASSED_FD = 3, ERRORS_MAX = 16384, LINE_MAX_BYTES = 4096 };
+constexpr int FIRST_PASSED_FD = 3;
+constexpr int ERRORS_MAX = 16384;
+constexpr int LINE_MAX_BYTES = 4096;
 
 static const atl_ns log_period = 5 * ATL_SECOND;
 

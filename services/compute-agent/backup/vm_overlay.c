@@ -22,7 +22,8 @@
 
 #define ROOT_FOLDER "/var/tmp"
 
-enum { TABLES_BYTES = 16 << 20, ZERO_STEP_BYTES = 1 << 30 };
+constexpr int TABLES_BYTES = 16 << 20;
+constexpr int ZERO_STEP_BYTES = 1 << 30;
 
 /* --- the overlay --- */
 

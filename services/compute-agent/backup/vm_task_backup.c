@@ -14,7 +14,8 @@
 #include "task/undone.h"
 #include "tree/txn.h"
 
-enum { FIRMWARE_MAX = 64 << 20, DEFAULT_STOPWAIT_MINUTES = 10 };
+constexpr int FIRMWARE_MAX = 64 << 20;
+constexpr int DEFAULT_STOPWAIT_MINUTES = 10;
 
 struct backup {
     struct compute_vm_task *worker;

@@ -15,7 +15,7 @@
 #include "vm/vm.h"
 
 /* The record of a retired id is written a little after that of the bin. */
-enum { RETIRED_WITHIN_S = 60 };
+constexpr int RETIRED_WITHIN_S = 60;
 
 struct restoring { /* in the request's arena */
     struct compute_agent *compute;

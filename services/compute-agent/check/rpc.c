@@ -14,7 +14,8 @@
 #include "pure/codec/pack.h"
 #include "vm/vm.h"
 
-enum { GUESTS_MAX = 32, REPLY_BYTES_MAX = 8 << 20 };
+constexpr int GUESTS_MAX = 32;
+constexpr int REPLY_BYTES_MAX = 8 << 20;
 
 /* Lives in the arena of its request. The queue of tasks bounds their number. */
 struct waiting_check {

@@ -10,13 +10,11 @@
 #include "compute.h"
 #include "stream/stream.h"
 
-enum {
-    COMPUTE_CONSOLE_FIRST_PORT = 5900,
-    COMPUTE_CONSOLE_TICKETS = 100,
-    COMPUTE_CONSOLE_RELAYS = 512,
-    COMPUTE_CONSOLE_TOKEN = 32,
-};
-#define COMPUTE_CONSOLE_TICKET_LIFE ATL_MINUTE
+constexpr int COMPUTE_CONSOLE_FIRST_PORT = 5900;
+constexpr int COMPUTE_CONSOLE_TICKETS = 100;
+constexpr int COMPUTE_CONSOLE_RELAYS = 512;
+constexpr int COMPUTE_CONSOLE_TOKEN = 32;
+constexpr atl_ns COMPUTE_CONSOLE_TICKET_LIFE = ATL_MINUTE;
 
 struct compute_console_ticket {
     struct atl_arena arena; /* all texts */

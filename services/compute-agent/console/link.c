@@ -12,10 +12,10 @@
 #include "core/console/term.h"
 #include "io/random.h"
 
-enum { PIECE = 16384 }; /* holds a whole TLS record, so OpenSSL never buffers input */
+constexpr int PIECE = 16384; /* holds a whole TLS record, so OpenSSL never buffers input */
 enum link_state { LINK_TOKEN, LINK_LOGIN, LINK_OPEN, LINK_CLOSING, LINK_ENDED };
 
-#define LOGIN_TIME (30 * ATL_SECOND)
+constexpr atl_ns LOGIN_TIME = 30 * ATL_SECOND;
 
 struct link_end {
     int fd; /* -1: none */

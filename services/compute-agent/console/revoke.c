@@ -9,9 +9,9 @@
 #include "io/fs.h"
 #include "io/log.h"
 
-enum { SPEC_MAX = 64 << 10 };
+constexpr int SPEC_MAX = 64 << 10;
 
-#define CHECK_PERIOD (3 * ATL_SECOND)
+constexpr atl_ns CHECK_PERIOD = 3 * ATL_SECOND;
 
 static bool is_allowed(const struct compute_console_module *module, const char *owner,
                        const Atoll__Console__V1__Work *work, struct atl_arena *arena)

@@ -8,7 +8,7 @@
 #include "pure/base/foreign.h"
 #include "vm/vm.h"
 
-enum { KEY_MAX = 128 };
+constexpr int KEY_MAX = 128;
 
 struct key_op {
     struct compute_job job; /* must be first: callbacks cast the job */

@@ -12,7 +12,7 @@
 #include "stream/console.h"
 #include "task/request.h"
 
-enum { SPICE_CHANNELS_MAX = 64 };
+constexpr int SPICE_CHANNELS_MAX = 64;
 
 /* Every cause gets the same text. */
 static void refuse_ticket(struct atl_request *request)

@@ -16,12 +16,16 @@
 #include "stream/tls.h"
 #include "task/request.h"
 
-enum { SESSIONS_MAX = 256, USER_SESSIONS_MAX = 32, SPICE_TLS_PORT = 61000 };
-enum { RESERVED = 16 }; /* of the tickets and of the sessions, for users with Sys.Console on the node */
-enum { SCREEN_WIDTH = 800, SCREEN_HEIGHT = 592 }; /* 100 columns and 37 rows */
+constexpr int SESSIONS_MAX = 256;
+constexpr int USER_SESSIONS_MAX = 32;
+constexpr int SPICE_TLS_PORT = 61000;
+constexpr int RESERVED = 16; /* of the tickets and of the sessions, for users with Sys.Console on the node */
+/* 100 columns and 37 rows */
+constexpr int SCREEN_WIDTH = 800;
+constexpr int SCREEN_HEIGHT = 592;
 
-#define POLL_PERIOD  (10 * ATL_MS)
-#define SWEEP_PERIOD (5 * ATL_SECOND)
+constexpr atl_ns POLL_PERIOD = 10 * ATL_MS;
+constexpr atl_ns SWEEP_PERIOD = 5 * ATL_SECOND;
 
 /* --- the table --- */
 

@@ -16,7 +16,8 @@
 #include "io/lock.h"
 #include "io/wait.h"
 
-enum { QEMU_SECONDS = 20, LOCK_SECONDS = 5 };
+constexpr int QEMU_SECONDS = 20;
+constexpr int LOCK_SECONDS = 5;
 
 /* file: a socket, opened with O_PATH. */
 static int connect_file(int file)

@@ -6,7 +6,7 @@
 #include "io/process.h"
 #include "stream/tls.h"
 
-enum { COMPUTE_CONSOLE_LINKS = 64 };
+constexpr int COMPUTE_CONSOLE_LINKS = 64;
 
 struct compute_console_link;
 

@@ -317,7 +317,7 @@ double compute_ct_cpu_count(const struct compute_ct_module *module, const struct
 }
 
 /* The pushes after a change need not read the counters of all containers again. */
-#define PUSHED_AGE_MAX (2 * ATL_SECOND)
+constexpr atl_ns PUSHED_AGE_MAX = 2 * ATL_SECOND;
 
 static Atoll__Store__V1__Stalls *stalls_of(const struct compute_ct_usage *use, struct atl_arena *arena)
 {

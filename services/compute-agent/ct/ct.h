@@ -35,7 +35,7 @@ struct compute_ct_guest {
     atl_ns addresses_due; /* time to read them again */
 };
 
-enum { COMPUTE_CT_NETS = 32 };
+constexpr int COMPUTE_CT_NETS = 32;
 
 struct compute_ct_module {
     struct compute_agent *compute;

@@ -14,7 +14,9 @@
 #include "pure/base/fnv.h"
 
 /* The calls to one file system share a key, so that a share which hangs holds only one thread. */
-enum { THREADS = 32, QUEUE_MAX = 1 << 16, KEY_OF_DEVICES = 1 };
+constexpr int THREADS = 32;
+constexpr int QUEUE_MAX = 1 << 16;
+constexpr int KEY_OF_DEVICES = 1;
 static const atl_ns open_within = 10 * ATL_SECOND;
 
 void compute_ct_file_calls_open(struct compute_ct_module *module)

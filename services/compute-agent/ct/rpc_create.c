@@ -21,7 +21,7 @@
 #include "pure/formats/ssh_keys.h"
 #include "pure/guest/tags.h"
 
-enum { STORES_MAX = 8 };
+constexpr int STORES_MAX = 8;
 
 struct create_op { /* lives in the request's arena */
     struct compute_ct_module *module;

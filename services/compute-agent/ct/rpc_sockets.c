@@ -8,7 +8,8 @@
 #include "io/process.h"
 #include "tool/lxc.h"
 
-enum { TABLE_BYTES_MAX = 32768, DROPPED_OUTPUT_BYTES = 256 };
+constexpr int TABLE_BYTES_MAX = 32768;
+constexpr int DROPPED_OUTPUT_BYTES = 256;
 
 /* A kernel without IPv6 lacks the second table. */
 static const char *read_socket_table(int pid, const char *name, struct atl_arena *arena)

@@ -32,7 +32,7 @@
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 
-enum { VOLUMES_MAX = 257 };
+constexpr int VOLUMES_MAX = 257;
 
 struct update_op { /* lives in the request's arena */
     struct compute_ct_module *module;

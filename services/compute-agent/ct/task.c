@@ -20,7 +20,8 @@
 #include "io/loop.h"
 #include "task/preview.h"
 
-enum { MAP_FIRST = 100000, MAP_COUNT = 65536 };
+constexpr int MAP_FIRST = 100000;
+constexpr int MAP_COUNT = 65536;
 
 static bool is_task_stopped(void *user)
 {

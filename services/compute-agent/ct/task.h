@@ -102,7 +102,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worke
                                                    const struct compute_ct_mount *mount,
                                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-enum { COMPUTE_CT_TASKS = 22 };
+constexpr int COMPUTE_CT_TASKS = 22;
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */

@@ -23,7 +23,9 @@
 #include "task/undone.h"
 #include "task/wait.h"
 
-enum { SALT_BYTES = 16, ROOTFS_GIB = 4, VOLUMES_MAX = 257 };
+constexpr int SALT_BYTES = 16;
+constexpr int ROOTFS_GIB = 4;
+constexpr int VOLUMES_MAX = 257;
 
 struct create_op {
     struct compute_ct_task *worker;

@@ -6,7 +6,7 @@
 #include "ct/journal.h"
 #include "guest/hook.h"
 
-enum { SHUTDOWN_S = 60 };
+constexpr int SHUTDOWN_S = 60;
 
 /* Initializes the worker, reads the configuration and checks its lock. */
 static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_task *task,

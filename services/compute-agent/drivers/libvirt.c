@@ -21,7 +21,7 @@
 #include "pure/base/array.h"
 #include "pure/base/foreign.h"
 
-enum { KILL_MS = 1000 };
+constexpr int KILL_MS = 1000;
 
 struct libvirt {
     virConnectPtr connection;
@@ -520,7 +520,7 @@ static enum atl_code libvirt_resize(void *self, uint32_t vmid, const char *targe
  */
 static int update_device(virDomainPtr domain, const char *xml)
 {
-    enum { TRIES_MAX = 3 };
+    constexpr int TRIES_MAX = 3;
     for (int tries = 1;; tries++) {
         const int result = virDomainUpdateDeviceFlags(
             domain, xml, VIR_DOMAIN_DEVICE_MODIFY_LIVE | VIR_DOMAIN_DEVICE_MODIFY_FORCE);

@@ -15,7 +15,7 @@
 
 #define PROFILE "/etc/apparmor.d/libvirt/libvirt-%s"
 
-enum { RULES_MAX_BYTES = 1 << 20 };
+constexpr int RULES_MAX_BYTES = 1 << 20;
 
 static bool remove_rules(struct atl_buf *rules, const char *image, bool is_denial)
 {

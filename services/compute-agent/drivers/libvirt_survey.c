@@ -10,7 +10,8 @@
 #include "io/thread.h"
 #include "pure/base/base.h"
 
-enum { ANSWER_S = 3, NAME_SIZE = 64 };
+constexpr int ANSWER_S = 3;
+constexpr int NAME_SIZE = 64;
 
 struct compute_survey {
     pthread_t thread;

@@ -218,7 +218,7 @@ static virSecretPtr find_secret(virConnectPtr connection, const char *usage)
 static enum atl_code libvirt_set_secret(void *self, const struct compute_volume *volume,
                                         struct atl_error *err)
 {
-    enum { KEY_MAX_BYTES = 256 };
+    constexpr int KEY_MAX_BYTES = 256;
     const char *text = volume->network->key ?: "";
     const size_t length = strlen(text);
     unsigned char key[KEY_MAX_BYTES];

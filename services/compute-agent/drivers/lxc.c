@@ -22,8 +22,12 @@
 #include "pure/base/buf.h"
 #include "pure/base/fnv.h"
 
-enum { START_LIMIT_S = 120, UNPACK_LIMIT_S = 3600, STOP_LIMIT_S = 60, GROW_LIMIT_S = 3600, POLL_MS = 100 };
-enum { MONITOR_PATIENCE_S = 5 };
+constexpr int START_LIMIT_S = 120;
+constexpr int UNPACK_LIMIT_S = 3600;
+constexpr int STOP_LIMIT_S = 60;
+constexpr int GROW_LIMIT_S = 3600;
+constexpr int POLL_MS = 100;
+constexpr int MONITOR_PATIENCE_S = 5;
 
 static const struct atl_fs_read_options read_start = {.truncate = true};
 

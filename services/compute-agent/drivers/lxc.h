@@ -17,7 +17,8 @@
 #include "core/ct/config.h"
 #include "core/ct/stat.h"
 
-enum { COMPUTE_CT_CPUS_MAX = 1024, COMPUTE_CT_KERNEL_FILE_MAX = 1 << 20 };
+constexpr int COMPUTE_CT_CPUS_MAX = 1024;
+constexpr int COMPUTE_CT_KERNEL_FILE_MAX = 1 << 20;
 
 struct compute_fakes;
 
@@ -106,7 +107,7 @@ bool compute_ct_wants_start(const struct compute_ct_host *host, uint32_t vmid);
 #define COMPUTE_CT_PORTS_DONE     "ports-done"
 #define COMPUTE_CT_PORTS_ERROR    "ports-error"
 #define COMPUTE_CT_PORTS_WARNINGS "ports-warnings" /* for the task's log */
-enum { COMPUTE_CT_PORTS_LOCK_FD = 3 };
+constexpr int COMPUTE_CT_PORTS_LOCK_FD = 3;
 
 /* Finds the container's processes, or returns false if it is not running. Removes a stale `run` file. */
 bool compute_ct_running(const struct compute_ct_host *host, uint32_t vmid, struct compute_ct_run *ret_run);

@@ -62,7 +62,7 @@ enum atl_code compute_ct_freeze(const struct compute_ct_host *host, uint32_t vmi
  */
 static void prepare_cpusets(const char *path, const char *cpus, int depth)
 {
-    enum { DEPTH_MAX = 16 };
+    constexpr int DEPTH_MAX = 16;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char old[1024];
     if (atl_fs_read_text(path, old, sizeof old, NULL, NULL) != ATL_OK)

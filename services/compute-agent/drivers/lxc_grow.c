@@ -22,10 +22,11 @@
 
 #define EXT4_RESIZE _IOW('f', 16, uint64_t) /* EXT4_IOC_RESIZE_FS; Debian 12 has no header for it */
 
-enum { GROW_LIMIT_S = 3600 };
+constexpr int GROW_LIMIT_S = 3600;
 
 /* Images are sparse, so growth needs space only for new metadata. */
-enum { SPARE_MIB = 4, GROWTH_PER_METADATA = 1024 };
+constexpr int SPARE_MIB = 4;
+constexpr int GROWTH_PER_METADATA = 1024;
 
 /* The e2fsprogs print their version, then "NAME: cause", then advice. */
 static enum atl_code run_tool(struct atl_tool tool, struct atl_buf *output, struct atl_error *err)

@@ -11,7 +11,8 @@
 #include "io/lock.h"
 #include "io/wait.h"
 
-enum { LOCK_WAIT_MS = 10000, LOCK_TRY_MS = 20 };
+constexpr int LOCK_WAIT_MS = 10000;
+constexpr int LOCK_TRY_MS = 20;
 
 static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid, enum atl_lock_mode mode,
                                bool (*stopped)(void *), void *user, int *ret_fd, struct atl_error *err)

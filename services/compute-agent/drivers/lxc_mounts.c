@@ -10,7 +10,7 @@
 #include "io/quota.h"
 #include "pure/formats/mount_table.h"
 
-enum { TABLE_MAX_BYTES = 16 << 20 };
+constexpr int TABLE_MAX_BYTES = 16 << 20;
 
 /* A line begins with "ID PARENT MAJOR:MINOR ROOT PLACE". A later mount covers an earlier one. */
 dev_t compute_ct_mount_device(pid_t pid, const char *place)

@@ -15,7 +15,9 @@
 #include "drivers/lxc.h"
 #include "io/fs.h"
 
-enum { LINKS_MAX = 64, ADDRESSES_MAX = 32, REPLY_BYTES = 32768 };
+constexpr int LINKS_MAX = 64;
+constexpr int ADDRESSES_MAX = 32;
+constexpr int REPLY_BYTES = 32768;
 
 struct scan {
     struct atl_arena *arena;

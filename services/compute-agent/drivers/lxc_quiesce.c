@@ -16,12 +16,12 @@
 #include "io/wait.h"
 #include "pure/base/text.h"
 
-enum { FREEZE_LIMIT_S = 60 };
+constexpr int FREEZE_LIMIT_S = 60;
 
 /* A folder of the host's file system must never be frozen. */
 static bool is_whole_file_system(const struct stat *root)
 {
-    enum { EXT4_ROOT_INODE = 2 };
+    constexpr int EXT4_ROOT_INODE = 2;
     return major(root->st_dev) == LOOP_MAJOR || (major(root->st_dev) != 0 && root->st_ino == EXT4_ROOT_INODE);
 }
 

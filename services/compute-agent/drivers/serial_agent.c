@@ -13,7 +13,9 @@
 #include "io/random.h"
 #include "pure/base/buf.h"
 
-enum { SYNC_MS = 1800, LINE_BYTES_MAX = 4 << 20, CHUNK_BYTES = 4096 };
+constexpr int SYNC_MS = 1800;
+constexpr int LINE_BYTES_MAX = 4 << 20;
+constexpr int CHUNK_BYTES = 4096;
 /* No JSON contains this byte. It resets the agent's parser, and precedes the answer to the handshake. */
 #define DELIMITER "\xff"
 

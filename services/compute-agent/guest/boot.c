@@ -28,12 +28,14 @@
 #include "pure/codec/codec.h"
 #include "tree/cache_text.h"
 
-enum { GUESTS_MAX = 4096, BOOT_ID_MAX = 64, DELAY_MAX_S = 300 };
-enum { PROGRESS_BYTES_MAX = BOOT_ID_MAX + GUESTS_MAX * sizeof "999999999" };
-#define STORAGE_TIMEOUT (15 * ATL_MINUTE)
-#define STORAGE_PERIOD  (3 * ATL_SECOND)
-#define START_TIMEOUT   ATL_MINUTE /* a start that hangs holds its place so long */
-#define START_PERIOD    (100 * ATL_MS)
+constexpr int GUESTS_MAX = 4096;
+constexpr int BOOT_ID_MAX = 64;
+constexpr int DELAY_MAX_S = 300;
+constexpr int PROGRESS_BYTES_MAX = BOOT_ID_MAX + GUESTS_MAX * sizeof "999999999";
+constexpr atl_ns STORAGE_TIMEOUT = 15 * ATL_MINUTE;
+constexpr atl_ns STORAGE_PERIOD = 3 * ATL_SECOND;
+constexpr atl_ns START_TIMEOUT = ATL_MINUTE; /* a start that hangs holds its place so long */
+constexpr atl_ns START_PERIOD = 100 * ATL_MS;
 
 struct boot_start {
     size_t module;

@@ -5,7 +5,7 @@
 #include "guest/guest.h"
 #include "pure/base/buf.h"
 
-enum { COMPUTE_GUEST_RESERVE_S = 10 }; /* deadline of the transaction that reserves an id */
+constexpr int COMPUTE_GUEST_RESERVE_S = 10; /* deadline of the transaction that reserves an id */
 
 struct atl_bin_entry;
 

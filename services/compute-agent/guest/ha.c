@@ -23,7 +23,10 @@
 #include "tree/cache_text.h"
 
 /* DEFAULT_TIMEOUT_S applies to a shutdown with forceStop=0 and no timeout. */
-enum { TIMEOUT_MAX_S = 86400, DEFAULT_TIMEOUT_S = 60, WAIT_MAX_S = 86400, POLL_PERIOD_MS = 300 };
+constexpr int TIMEOUT_MAX_S = 86400;
+constexpr int DEFAULT_TIMEOUT_S = 60;
+constexpr int WAIT_MAX_S = 86400;
+constexpr int POLL_PERIOD_MS = 300;
 
 static bool find_resource(const struct compute_agent *compute, const struct compute_guest_kind *kind,
                           uint32_t vmid, struct compute_ha_entry *ret_entry)

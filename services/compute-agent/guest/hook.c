@@ -9,8 +9,8 @@
 #include "io/process.h"
 #include "pure/base/text.h"
 
-enum { OUTPUT_MAX = 64 << 10 };
-#define HOOK_TIMEOUT (40 * ATL_SECOND)
+constexpr int OUTPUT_MAX = 64 << 10;
+constexpr atl_ns HOOK_TIMEOUT = 40 * ATL_SECOND;
 
 bool compute_is_snippet(const char *volid)
 {

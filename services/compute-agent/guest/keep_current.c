@@ -12,7 +12,7 @@
 #include "pure/storage/replica_record.h"
 #include "task/wait.h"
 
-enum { DAY_SECONDS = 24 * 3600 };
+constexpr int DAY_SECONDS = 24 * 3600;
 
 static int64_t expiry_of(const char *options)
 {

@@ -14,7 +14,7 @@
 #include "pure/config/firewall_path.h"
 #include "tree/txn.h"
 
-enum { LOCK_TTL_MS = 60000 };
+constexpr int LOCK_TTL_MS = 60000;
 
 enum atl_code compute_guest_read_file(struct compute_guest_task *guest, struct atl_error *err)
 {

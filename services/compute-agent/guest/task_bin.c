@@ -24,7 +24,7 @@
 #include "pure/storage/volid.h"
 #include "task/undone.h"
 
-enum { DAY_S = 24 * 3600 };
+constexpr int DAY_S = 24 * 3600;
 
 enum atl_code compute_bin_read_text(const struct compute_guest_task *guest, const char *path,
                                     const char **ret_text, struct atl_error *err)

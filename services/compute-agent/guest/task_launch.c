@@ -7,7 +7,7 @@
 #include "atoll/task/v1/common.pb-c.h"
 #include "task/wait.h"
 
-#define POLL_PERIOD (100 * ATL_MS)
+constexpr atl_ns POLL_PERIOD = 100 * ATL_MS;
 
 /* Returns the number of lines that have been read. */
 static size_t copy_log(struct atl_task *task, struct atl_task_reader *reader, const char *upid, size_t start)

@@ -3,7 +3,7 @@
 
 #include "atoll/network/v1/port.atl.h"
 
-#define RESTART_WITHIN (20 * ATL_SECOND)
+constexpr atl_ns RESTART_WITHIN = 20 * ATL_SECOND;
 
 static enum atl_code call_ports(struct atl_task *task, const struct atl_rpc *rpc,
                                 const Atoll__Network__V1__PortsRequest *ports, struct atl_arena *arena,

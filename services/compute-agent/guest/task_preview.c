@@ -6,7 +6,7 @@
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 
-enum { RECENT_BACKUP_S = 7 * 24 * 3600 };
+constexpr int RECENT_BACKUP_S = 7 * 24 * 3600;
 
 void compute_preview_add_change(const struct compute_guest_task *guest, const char *code)
 {

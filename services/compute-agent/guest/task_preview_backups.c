@@ -12,8 +12,8 @@
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 
-enum { OPENED_BACKUPS_MAX = 4 };
-#define SEARCH_TIME (15 * ATL_SECOND) /* the preview must answer also while a backup server hangs */
+constexpr int OPENED_BACKUPS_MAX = 4;
+constexpr atl_ns SEARCH_TIME = 15 * ATL_SECOND; /* the preview must answer also while a backup server hangs */
 
 struct backup_search {
     struct compute_guest_task *guest;

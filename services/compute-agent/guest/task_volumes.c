@@ -8,7 +8,9 @@
 #include "io/wait.h"
 #include "pure/storage/replica_record.h"
 
-enum { WAIT_MS = 500, STOP_TRIES = 600, RESERVE_MAX_BYTES = 1 << 30 };
+constexpr int WAIT_MS = 500;
+constexpr int STOP_TRIES = 600;
+constexpr int RESERVE_MAX_BYTES = 1 << 30;
 
 static enum atl_code call_to_the_end(struct compute_guest_task *guest, const struct atl_rpc *rpc,
                                      const ProtobufCMessage *input, const ProtobufCMessage **ret_output,

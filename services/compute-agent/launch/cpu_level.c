@@ -6,7 +6,7 @@
 #include "launch/launch.h"
 #include "vm/vm.h"
 
-#define CPU_TIMEOUT ATL_SECOND
+constexpr atl_ns CPU_TIMEOUT = ATL_SECOND;
 
 static const char safe_cpu[] = "x86-64-v2-AES"; /* assumed for a node that does not answer */
 

@@ -27,7 +27,7 @@
 /* Scripts expect the mounts here. */
 #define MOUNT_BASE "/var/lib/lxc"
 
-enum { RELEASE_WAIT_S = 5 };
+constexpr int RELEASE_WAIT_S = 5;
 
 struct place {
     struct atl_arena *arena;

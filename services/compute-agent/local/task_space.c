@@ -20,7 +20,8 @@
 #include "tool/ext4.h"
 
 /* e2fsck adds 1 and 2 to its exit status for errors that it has corrected. */
-enum { FSCK_CORRECTED_MAX = 3, FSCK_OUTPUT_BYTES = 1 << 20 };
+constexpr int FSCK_CORRECTED_MAX = 3;
+constexpr int FSCK_OUTPUT_BYTES = 1 << 20;
 
 static enum atl_code show_space(struct compute_ct_task *worker, const Atoll__Local__V1__Work *,
                                 struct atl_error *err)

@@ -9,7 +9,8 @@
 #include "migration/task_ct.h"
 #include "pure/base/text.h"
 
-enum { WAIT_MS = 500, CANCEL_TRIES = 60 };
+constexpr int WAIT_MS = 500;
+constexpr int CANCEL_TRIES = 60;
 
 enum atl_code compute_ct_move_call_target(struct compute_ct_move_op *move_op, const struct atl_rpc *rpc,
                                           const ProtobufCMessage *input, bool to_the_end,

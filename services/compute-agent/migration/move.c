@@ -9,7 +9,8 @@
 #include "guest/handover.h"
 #include "guest/task_volumes.h"
 
-enum { HEADER_SIZE = 4, MESSAGE_MAX = 4 << 20 };
+constexpr int HEADER_SIZE = 4;
+constexpr int MESSAGE_MAX = 4 << 20;
 
 static const atl_ns send_timeout = 20 * ATL_SECOND;
 

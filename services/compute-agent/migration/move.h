@@ -55,8 +55,8 @@ compute_move_action_fn compute_move_unlock;
 /* Repeats fn until it succeeds or `limit` has passed. Reconnects to the hypervisor between attempts. */
 ATL_MUST_CHECK enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_action_fn *fn,
                                                 atl_ns limit, struct atl_error *err);
-#define COMPUTE_MOVE_RETRY_TIME (600 * ATL_SECOND)
-#define COMPUTE_MOVE_FOREVER    INT64_MAX
+constexpr atl_ns COMPUTE_MOVE_RETRY_TIME = 600 * ATL_SECOND;
+#define COMPUTE_MOVE_FOREVER INT64_MAX
 
 /*
  * Waits until libvirt has cleaned up after a killed QEMU, or `limit` has passed. *ret_state is
@@ -93,7 +93,7 @@ void compute_move_accept_connections(struct compute_vm_task *worker,
 
 /* --- volumes --- */
 
-enum { COMPUTE_MOVE_JOBS_MAX = 16 };
+constexpr int COMPUTE_MOVE_JOBS_MAX = 16;
 
 /* Volume copy jobs of the local storage-agent. */
 struct compute_move_jobs {

@@ -10,10 +10,8 @@
 #include "guest/task.h"
 
 #define COMPUTE_MTUNNEL_TICKET_PREFIX "PVETUNNEL:"
-enum {
-    COMPUTE_MTUNNEL_TICKET_LENGTH = sizeof COMPUTE_MTUNNEL_TICKET_PREFIX - 1 + 32,
-    COMPUTE_MTUNNEL_VOLUMES_MAX = 512,
-};
+constexpr int COMPUTE_MTUNNEL_TICKET_LENGTH = sizeof COMPUTE_MTUNNEL_TICKET_PREFIX - 1 + 32;
+constexpr int COMPUTE_MTUNNEL_VOLUMES_MAX = 512;
 
 /* --- the agent (rpc_mtunnel.c, rpc_mtunnel_admit.c) --- */
 
@@ -80,7 +78,7 @@ ATL_MUST_CHECK enum atl_code compute_mtunnel_remove_guest(struct compute_mtunnel
                                                           struct atl_error *err);
 
 /* mtunnel_import.c */
-enum { COMPUTE_MTUNNEL_IMPORT_FDS = 3 };
+constexpr int COMPUTE_MTUNNEL_IMPORT_FDS = 3;
 /* Connects to the task that storage-agent has started. */
 ATL_MUST_CHECK enum atl_code compute_mtunnel_import_begin(struct compute_mtunnel *tunnel,
                                                           const Atoll__Remote__V1__ImportReply *started,

@@ -15,7 +15,9 @@
 #include "pure/config/firewall_path.h"
 #include "tree/txn.h"
 
-enum { QUERY_S = 5, RESTART_S = 8, FIREWALL_BYTES_MAX = 256 << 10 };
+constexpr int QUERY_S = 5;
+constexpr int RESTART_S = 8;
+constexpr int FIREWALL_BYTES_MAX = 256 << 10;
 
 /* One command. */
 struct turn {

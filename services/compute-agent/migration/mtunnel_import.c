@@ -14,8 +14,12 @@
 #include "pure/codec/pack.h"
 #include "task/wait.h"
 
-enum { BLOCK_BYTES = 256 << 10, PIPE_BYTES = 1 << 20, RESULT_BYTES_MAX = 4096 };
-enum { QUEUE_S = 570, LOG_PERIOD_S = 10 }; /* the source waits 600 s for disk-import */
+constexpr int BLOCK_BYTES = 256 << 10;
+constexpr int PIPE_BYTES = 1 << 20;
+constexpr int RESULT_BYTES_MAX = 4096;
+/* the source waits 600 s for disk-import */
+constexpr int QUEUE_S = 570;
+constexpr int LOG_PERIOD_S = 10;
 enum { AT_SOURCE, AT_SINK, AT_COMMAND };
 
 static void close_end(int *fd)

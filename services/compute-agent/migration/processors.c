@@ -8,7 +8,7 @@
 #include "vm/processor.h"
 
 /* No guest has this id. It limits the probes to one thread. */
-enum { PROBE_QUEUE = 11 };
+constexpr int PROBE_QUEUE = 11;
 
 static const atl_ns read_within = 5 * ATL_SECOND;
 static const atl_ns offer_within = 5 * ATL_SECOND;

@@ -7,7 +7,7 @@
 #include "guest/task_volumes.h"
 #include "pure/base/number.h"
 
-enum { HEX_SIZE = 2 * ATL_STREAM_TOKEN + 1 };
+constexpr int HEX_SIZE = 2 * ATL_STREAM_TOKEN + 1;
 static_assert((int)ATL_STREAM_TOKEN == (int)ATL_STREAM_FINGERPRINT, "both are written alike");
 
 const char *compute_remote_offer_to_text(size_t index, const struct atl_stream_offer *offer,

@@ -19,7 +19,7 @@
 #include "pure/config/cluster_options.h"
 #include "pure/storage/storage_map.h"
 
-enum { SHUTDOWN_S = 180 };
+constexpr int SHUTDOWN_S = 180;
 
 static const struct atl_directory *directory_of(const struct compute_ct_module *module)
 {

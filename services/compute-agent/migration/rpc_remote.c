@@ -22,7 +22,7 @@
 #include "task/request.h"
 #include "vm/vm.h"
 
-enum { SHUTDOWN_S = 180 };
+constexpr int SHUTDOWN_S = 180;
 
 /* --- the source --- */
 

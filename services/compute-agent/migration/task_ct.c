@@ -20,8 +20,8 @@
 #include "pure/storage/volid.h"
 #include "task/undone.h"
 
-#define ARRIVE_TIME (15 * ATL_SECOND) /* for the target's cache to see the new guest */
-#define START_TIME  (90 * ATL_SECOND)
+constexpr atl_ns ARRIVE_TIME = 15 * ATL_SECOND; /* for the target's cache to see the new guest */
+constexpr atl_ns START_TIME = 90 * ATL_SECOND;
 static const atl_ns poll_period = 200 * ATL_MS;
 
 /* --- the plan --- */

@@ -16,7 +16,9 @@
 #include "migration/mtunnel.h"
 #include "task/undone.h"
 
-enum { TICK_MS = 200, GATEWAY_S = 10, BACKLOG = 8 };
+constexpr int TICK_MS = 200;
+constexpr int GATEWAY_S = 10;
+constexpr int BACKLOG = 8;
 
 /* The socket gets its name last, because the agent offers it when the name appears. */
 static enum atl_code listen_on(const char *path, int *ret_fd, struct atl_error *err)

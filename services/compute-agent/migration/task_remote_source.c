@@ -25,7 +25,7 @@
 #include "tree/txn.h"
 #include "vm/task.h"
 
-enum { DEFAULT_PORT = 8006 };
+constexpr int DEFAULT_PORT = 8006;
 
 static const atl_ns target_within = 600 * ATL_SECOND; /* the target's task may wait in its queue */
 static const atl_ns unreachable_within = 30 * ATL_SECOND;

@@ -540,7 +540,7 @@ static enum atl_code build_target_config(struct target *target, struct atl_buf *
 static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__MigrationMessage *message,
                                struct atl_error *err)
 {
-    enum { TRIES = 5 };
+    constexpr int TRIES = 5;
     const struct atl_revision locked = {.epoch = message->epoch, .number = message->number};
     struct atl_wait wait = atl_wait_tries(TRIES, 100 * ATL_MS);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};

@@ -15,7 +15,8 @@
 #include "io/loop.h"
 #include "io/thread.h"
 
-enum { PIPES_MAX = 64, BACKLOG = 16 };
+constexpr int PIPES_MAX = 64;
+constexpr int BACKLOG = 16;
 
 static const atl_ns connect_within = 20 * ATL_SECOND;
 static const atl_ns short_pause = 20 * ATL_MS;

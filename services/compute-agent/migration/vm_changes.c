@@ -8,7 +8,8 @@
 
 #define STREAM_BITMAP "atoll-move"
 
-enum { PASSES_MAX = 4, SMALL_PASS_BYTES = 32 << 20 };
+constexpr int PASSES_MAX = 4;
+constexpr int SMALL_PASS_BYTES = 32 << 20;
 
 static const atl_ns poll_period = 5 * ATL_MS;
 

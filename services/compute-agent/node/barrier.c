@@ -4,7 +4,7 @@
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/store/v1/store.msg.h"
 
-#define BARRIER_TIMEOUT (2 * ATL_SECOND)
+constexpr atl_ns BARRIER_TIMEOUT = 2 * ATL_SECOND;
 
 /* It lives in the request's arena. */
 struct barrier {

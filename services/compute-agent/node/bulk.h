@@ -25,7 +25,7 @@ void compute_node_serve_cluster_bulk(struct compute_agent *compute);
 ATL_MUST_CHECK enum atl_code compute_node_sort_items(struct atl_task *task, Atoll__Node__V1__AllSpec *spec,
                                                      struct atl_arena *arena, struct atl_error *err);
 
-enum { COMPUTE_NODE_TASKS = 9 };
+constexpr int COMPUTE_NODE_TASKS = 9;
 extern const struct atl_task_type compute_node_tasks[COMPUTE_NODE_TASKS];
 
 #endif

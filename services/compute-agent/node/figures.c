@@ -13,7 +13,7 @@
 #include "io/fs.h"
 #include "pure/access/acl.h"
 
-enum { INTERFACES_MAX_BYTES = 16 << 20 };
+constexpr int INTERFACES_MAX_BYTES = 16 << 20;
 
 Atoll__Store__V1__Stalls *compute_stalls_to_message(const struct compute_stalls *stalls,
                                                     struct atl_arena *arena)

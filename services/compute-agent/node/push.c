@@ -11,7 +11,9 @@
 #include "pure/base/fnv.h"
 #include "pure/codec/pack.h"
 
-enum { TASKS_MAX = 64, UPTIME_STEP_S = 30, REST_PER_WORK = 300 };
+constexpr int TASKS_MAX = 64;
+constexpr int UPTIME_STEP_S = 30;
+constexpr int REST_PER_WORK = 300;
 
 static const atl_ns push_period = 3 * ATL_SECOND;
 static const atl_ns rest_max = 8 * ATL_SECOND;

@@ -10,7 +10,7 @@
 #include "core/guest/startup.h"
 #include "node/bulk.h"
 
-enum { WORKERS_DEFAULT = 4 };
+constexpr int WORKERS_DEFAULT = 4;
 
 struct bulk_op { /* in the request's arena */
     struct compute_agent *compute;

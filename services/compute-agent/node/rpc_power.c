@@ -9,7 +9,7 @@
 #include "node/power.h"
 #include "tool/unit.h"
 
-enum { OUTPUT_MAX_BYTES = 4096 };
+constexpr int OUTPUT_MAX_BYTES = 4096;
 
 /* A node that runs from a build folder, as in a test, must not take its host down. */
 static bool is_installed_unit(struct atl_arena *arena)

@@ -15,7 +15,8 @@
 #include "pure/base/text.h"
 #include "task/request.h"
 
-enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };
+constexpr int LOG_LINES_MAX = 50000;
+constexpr int ROWS_MAX = 10000;
 
 static const char *const audit[] = {"Sys.Audit", NULL};
 static const char *const modify[] = {"Sys.Modify", NULL};
@@ -182,7 +183,7 @@ void compute_task_answer_status(struct compute_agent *compute, struct atl_reques
 /* A client that has seen a power task end must find its result in /cluster/resources. */
 static void show_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    enum { RECENT_S = 2 };
+    constexpr int RECENT_S = 2;
     const struct compute_agent *compute = user;
     struct atl_task_info info;
     if (!read_task_or_fail(compute, request, input, &info))
@@ -199,7 +200,7 @@ static void show_status(struct atl_request *request, const ProtobufCMessage *inp
 /* The next request of a client that has seen a task end must not meet the task's lock in the cache. */
 static void settle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    enum { CACHE_LAG_S = 10 };
+    constexpr int CACHE_LAG_S = 10;
     struct atl_task_info info;
     if (!read_task_or_fail(user, request, input, &info))
         return;

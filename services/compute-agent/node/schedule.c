@@ -11,7 +11,8 @@
 #include "io/log.h"
 #include "io/scheduler.h"
 
-enum { PERIOD_S = 5, STEPS_PER_PERIOD = 2 };
+constexpr int PERIOD_S = 5;
+constexpr int STEPS_PER_PERIOD = 2;
 
 /* The agent tries a step once an hour, and parses a file again only after a change. */
 struct visit {

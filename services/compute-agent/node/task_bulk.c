@@ -18,7 +18,7 @@
 #include "task/undone.h"
 #include "task/wait.h"
 
-enum { MISSED_POLLS_MAX = 40 };
+constexpr int MISSED_POLLS_MAX = 40;
 static const atl_ns poll_period = 250 * ATL_MS;
 
 struct child {

@@ -10,9 +10,10 @@
 #include "task/request.h"
 
 /* The bus serves 512 requests of the gateway at a time. */
-enum { TASK_WAITS_MAX = 256, TASK_WAITS_OF_USER_MAX = 128 };
-#define MORE_LINES_DELAY (100 * ATL_MS) /* limits the requests for a log that grows quickly */
-#define ANSWER_MARGIN    (2 * ATL_SECOND)
+constexpr int TASK_WAITS_MAX = 256;
+constexpr int TASK_WAITS_OF_USER_MAX = 128;
+constexpr atl_ns MORE_LINES_DELAY = 100 * ATL_MS; /* limits the requests for a log that grows quickly */
+constexpr atl_ns ANSWER_MARGIN = 2 * ATL_SECOND;
 
 /* It lives in the request's arena. */
 struct task_wait {

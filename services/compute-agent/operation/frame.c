@@ -6,7 +6,7 @@
 #include "io/wait.h"
 #include "pure/storage/volid.h"
 
-enum { SETTLE_TRIES = 120 };
+constexpr int SETTLE_TRIES = 120;
 
 const char *compute_op_name(const struct compute_op *op)
 {

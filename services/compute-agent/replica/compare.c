@@ -9,7 +9,9 @@
 #include "io/fs.h"
 #include "replica/replica.h"
 
-enum { BLOCKS_MAX = 1 << 20, RANGE_BYTES = 256 << 20, CLUSTER = COMPUTE_REPLICA_CLUSTER_BYTES };
+constexpr int BLOCKS_MAX = 1 << 20;
+constexpr int RANGE_BYTES = 256 << 20;
+constexpr int CLUSTER = COMPUTE_REPLICA_CLUSTER_BYTES;
 
 static enum atl_code read_digests(struct compute_replica_comparison *comparison, struct atl_error *err)
 {

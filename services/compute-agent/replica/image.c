@@ -8,13 +8,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-enum {
-    CLUSTER = COMPUTE_REPLICA_CLUSTER_BYTES,
-    ENTRIES = CLUSTER / sizeof(uint64_t),
-    COUNTS = CLUSTER / sizeof(uint16_t),
-    SPARE_BYTES = 64 << 20, /* the guests' thin volumes share the file system */
-    CHECK_CLUSTERS = 256,
-};
+constexpr int CLUSTER = COMPUTE_REPLICA_CLUSTER_BYTES;
+constexpr int ENTRIES = CLUSTER / sizeof(uint64_t);
+constexpr int COUNTS = CLUSTER / sizeof(uint16_t);
+constexpr int SPARE_BYTES = 64 << 20; /* the guests' thin volumes share the file system */
+constexpr int CHECK_CLUSTERS = 256;
 
 #define READS_ZEROS UINT64_C(1)
 #define USED_ONCE   (UINT64_C(1) << 63)

@@ -7,7 +7,7 @@
 
 #include "pure/base/arena.h"
 
-enum { COMPUTE_REPLICA_CLUSTER_BYTES = 1 << 16 };
+constexpr int COMPUTE_REPLICA_CLUSTER_BYTES = 1 << 16;
 
 struct compute_replica_image {
     int fd; /* borrowed; an empty file, or a device */

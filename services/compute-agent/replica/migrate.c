@@ -9,7 +9,8 @@
 #include "replica/replica.h"
 #include "task/wait.h"
 
-enum { PASSES_MAX = 4, SMALL_PASS_BYTES = 32 << 20 };
+constexpr int PASSES_MAX = 4;
+constexpr int SMALL_PASS_BYTES = 32 << 20;
 
 static const atl_ns poll_period = 5 * ATL_MS;
 static const atl_ns run_patience = 3 * ATL_SECOND;

@@ -22,7 +22,8 @@
 #include "vm/hooks.h"
 #include "vm/vm.h"
 
-enum { RUNNING_MAX = 16, LOG_MAX = 256 << 10 };
+constexpr int RUNNING_MAX = 16;
+constexpr int LOG_MAX = 256 << 10;
 
 static const atl_ns check_period = 2 * ATL_SECOND;
 

@@ -8,7 +8,7 @@
 #include "replica/replica.h"
 #include "task/wait.h"
 
-enum { VACATED_WITHIN_S = 30 };
+constexpr int VACATED_WITHIN_S = 30;
 
 static const atl_ns lock_within = 5 * ATL_SECOND;
 static const atl_ns clean_within = 60 * ATL_SECOND;

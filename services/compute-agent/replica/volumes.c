@@ -6,7 +6,7 @@
 #include "core/vm/disks.h"
 #include "replica/replica.h"
 
-enum { WAIT_MS = 500 };
+constexpr int WAIT_MS = 500;
 
 /* Errors of another node name it. */
 static enum atl_code call_storage(struct compute_guest_task *guest, struct atl_task_call call,

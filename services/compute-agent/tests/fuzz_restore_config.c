@@ -13,7 +13,9 @@
 #include "ct/lxc-files/files.h"
 #include "pure/codec/guest_identity.h"
 
-enum { TEXT_BYTES_MAX = 65536, PATTERN_BYTES_MAX = 64, VMID = 101 };
+constexpr int TEXT_BYTES_MAX = 65536;
+constexpr int PATTERN_BYTES_MAX = 64;
+constexpr int VMID = 101;
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -32,7 +32,11 @@ static void a_renewal_names_the_server_and_the_address_of_the_reply(void **)
 
 static void foreign_and_damaged_replies_are_ignored(void **)
 {
-    enum { TYPE = 0, ID = 3, MAC = 17, FIRST_OF_ADDRESS = 45, VALID = 68 };
+    constexpr int TYPE = 0;
+    constexpr int ID = 3;
+    constexpr int MAC = 17;
+    constexpr int FIRST_OF_ADDRESS = 45;
+    constexpr int VALID = 68;
     static const size_t places[] = {TYPE, ID, MAC, FIRST_OF_ADDRESS, VALID};
     struct compute_dhcp6_lease lease;
     for (size_t size = 0; size < sizeof reply; size++)

@@ -9,7 +9,7 @@
 #include "core/vm/request.h"
 #include "core/vm/trial.h"
 
-enum { CASES_MAX = 256 };
+constexpr int CASES_MAX = 256;
 
 static char *cases[CASES_MAX];
 static size_t case_count;

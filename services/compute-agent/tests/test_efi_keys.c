@@ -5,7 +5,10 @@
 
 #include "core/vm/efi_keys.h"
 
-enum { SIZE = 1024, FIRST_AT = 80, HEADER_BYTES = 60, LIST_BYTES = 28 };
+constexpr int SIZE = 1024;
+constexpr int FIRST_AT = 80;
+constexpr int HEADER_BYTES = 60;
+constexpr int LIST_BYTES = 28;
 
 static const char kek[] = "\x61\xdf\xe4\x8b\xca\x93\xd2\x11\xaa\x0d\x00\xe0\x98\x03\x2b\x8cK\0E\0K\0\0";
 static const char db[] = "\xcb\xb2\x19\xd7\x3a\x3d\x96\x45\xa3\xbc\xda\xd0\x0e\x67\x65\x6f"

@@ -9,7 +9,9 @@
 #include "drivers/lxc_driver.h"
 #include "tests/fakes/fake_guests.h"
 
-enum { VM = 10007, CT = 200007, MANY = 5000 };
+constexpr int VM = 10007;
+constexpr int CT = 200007;
+constexpr int MANY = 5000;
 
 struct world {
     char top[64];

@@ -21,7 +21,7 @@
 #include "io/loop.h"
 #include "io/process.h"
 
-enum { VMID = 9101 };
+constexpr int VMID = 9101;
 
 static char top[64];
 static char helper_dir[256];

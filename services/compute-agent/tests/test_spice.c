@@ -3,7 +3,9 @@
 
 #include "core/console/spice.h"
 
-enum { LINK_REPLY = 16 + 186, LOGIN_RESULT = 4, BODY = 300 };
+constexpr int LINK_REPLY = 16 + 186;
+constexpr int LOGIN_RESULT = 4;
+constexpr int BODY = 300;
 
 /* The server sends its link reply, the result, a message with a body, and two without. */
 static void check_ends(char capabilities, size_t header, size_t size_at, size_t piece)

@@ -25,9 +25,12 @@
 #include "tool/qemu.h"
 #include "vm/vm.h"
 
-enum { RETRIES = 3, RETRY_S = 300 };
+constexpr int RETRIES = 3;
+constexpr int RETRY_S = 300;
 /* For a node that has had KVM. The pause doubles up to RETRY_S, and a repeated probe gets more time. */
-enum { TRIES_BEFORE_LOSS = 3, FIRST_PAUSE_S = 2, PATIENT_PROBE_S = 3 * COMPUTE_PROBE_S };
+constexpr int TRIES_BEFORE_LOSS = 3;
+constexpr int FIRST_PAUSE_S = 2;
+constexpr int PATIENT_PROBE_S = 3 * COMPUTE_PROBE_S;
 
 struct compute_vm_accel {
     struct compute_vm_module *qemu;

@@ -13,7 +13,8 @@
 #include "pure/formats/json_read.h"
 #include "vm/vm.h"
 
-enum { AGENT_TIMEOUT_S = 2, UPTIME_MIN_S = 5 };
+constexpr int AGENT_TIMEOUT_S = 2;
+constexpr int UPTIME_MIN_S = 5;
 
 struct compute_vm_addresses {
     struct compute_job job; /* must be first: callbacks cast the job */

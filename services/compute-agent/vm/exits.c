@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EXITS_MAX = 64, BYTES_MAX = 4 << 20 };
+constexpr int EXITS_MAX = 64;
+constexpr int BYTES_MAX = 4 << 20;
 
 struct compute_vm_exit {
     struct compute_vm_exit *next; /* older */

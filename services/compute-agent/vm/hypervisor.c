@@ -12,8 +12,13 @@
 #include "io/wait.h"
 
 /* Jobs that wait for a guest use at most GUEST_THREADS. */
-enum { POOL_THREADS = 15, GUEST_THREADS = 12, QUEUE_MAX = 256, GUEST_QUEUE_MAX = 16 };
-enum { SAMPLE_MS = 3000, RETRY_MS = 500, CLOSE_S = 5 };
+constexpr int POOL_THREADS = 15;
+constexpr int GUEST_THREADS = 12;
+constexpr int QUEUE_MAX = 256;
+constexpr int GUEST_QUEUE_MAX = 16;
+constexpr int SAMPLE_MS = 3000;
+constexpr int RETRY_MS = 500;
+constexpr int CLOSE_S = 5;
 
 struct sample_set {
     struct atl_arena arena;

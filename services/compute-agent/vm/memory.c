@@ -11,11 +11,12 @@
 #include "io/log.h"
 #include "vm/vm.h"
 
-#define PERIOD (5 * ATL_SECOND)
-#define KSM    "/sys/kernel/mm/ksm/"
+constexpr atl_ns PERIOD = 5 * ATL_SECOND;
+#define KSM "/sys/kernel/mm/ksm/"
 
 /* Other requests need the hypervisor's queue too. */
-enum { TARGET_DEFAULT_PERCENT = 80, JOBS_MAX = 64 };
+constexpr int TARGET_DEFAULT_PERCENT = 80;
+constexpr int JOBS_MAX = 64;
 
 struct compute_vm_memory {
     struct compute_vm_module *qemu;

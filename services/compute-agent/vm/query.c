@@ -9,7 +9,7 @@
 #include "pure/codec/json_write.h"
 #include "pure/codec/pack.h"
 
-#define ANSWER_WITHIN (28 * ATL_SECOND)
+constexpr atl_ns ANSWER_WITHIN = 28 * ATL_SECOND;
 
 enum atl_code compute_query_call(struct compute_query *query, const char *name, const char *arguments,
                                  int timeout_s, struct atl_error *err)

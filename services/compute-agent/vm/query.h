@@ -12,7 +12,8 @@
 #include "pure/formats/base64.h"
 #include "vm/vm.h"
 
-enum { COMPUTE_AGENT_TIMEOUT_S = 5, COMPUTE_AGENT_LONG_TIMEOUT_S = 20 };
+constexpr int COMPUTE_AGENT_TIMEOUT_S = 5;
+constexpr int COMPUTE_AGENT_LONG_TIMEOUT_S = 20;
 
 struct compute_query;
 

@@ -7,7 +7,8 @@
 #include "vm/query.h"
 
 /* libvirt limits one answer of the agent to 4 MiB. READ_MAX keeps the base64 form within one bus message. */
-enum { CHUNK_BYTES = 512 << 10, READ_MAX = 8 << 20 };
+constexpr int CHUNK_BYTES = 512 << 10;
+constexpr int READ_MAX = 8 << 20;
 
 /* Calls guest-file-NAME. more: further arguments, each after a comma. */
 static enum atl_code call_on_file(struct compute_query *query, const char *name, int64_t handle,

@@ -10,7 +10,7 @@
 #include "vm/task.h"
 #include "vm/vm.h"
 
-enum { RECORD_MAX = 1 << 20 };
+constexpr int RECORD_MAX = 1 << 20;
 
 static bool load_file(const struct compute_vm_module *qemu, struct atl_request *request, uint32_t vmid,
                       struct compute_file *ret_file)

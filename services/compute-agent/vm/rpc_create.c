@@ -25,7 +25,7 @@
 #include "vm/hooks.h"
 #include "vm/vm.h"
 
-enum { CALLS_MAX = 64 };
+constexpr int CALLS_MAX = 64;
 
 struct create_op;
 

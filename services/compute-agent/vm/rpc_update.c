@@ -25,7 +25,7 @@
 #include "tree/txn_author.h"
 #include "vm/vm.h"
 
-enum { LOCK_TTL_MS = 30000 };
+constexpr int LOCK_TTL_MS = 30000;
 
 struct update { /* lives in the arena of the request */
     struct compute_vm_module *qemu;

@@ -9,7 +9,7 @@
 
 #include "io/fs.h"
 
-enum { BACKLOG = 64 }; /* a connection for each disk */
+constexpr int BACKLOG = 64; /* a connection for each disk */
 
 static int open_socket(const char *path, struct sockaddr_un *address)
 {

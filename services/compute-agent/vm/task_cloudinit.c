@@ -15,7 +15,8 @@
 #include "tool/qemu_img.h"
 #include "vm/task.h"
 
-enum { IMAGE_MAX = 4 << 20, SNIPPET_MAX = 768 << 10 };
+constexpr int IMAGE_MAX = 4 << 20;
+constexpr int SNIPPET_MAX = 768 << 10;
 
 /* Temporary folder with the files of the drive. */
 struct staging {

@@ -12,7 +12,7 @@
 #include "pure/base/text.h"
 #include "vm/task.h"
 
-enum { GROUPS_MAX = 256 };
+constexpr int GROUPS_MAX = 256;
 
 static bool is_member(const struct passwd *user, gid_t group)
 {

@@ -34,7 +34,7 @@ enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char 
 void compute_vm_warn_of_mtus(struct compute_vm_task *worker, const char *domain,
                              const struct compute_machine *machine, const char *only)
 {
-    enum { ETHERNET_MTU = 1500 };
+    constexpr int ETHERNET_MTU = 1500;
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     for (size_t i = 0; compute_has_hardware_3(config) && i < config->n_net; i++) {
         const Atoll__Qemu__V1__Net *net = config->net[i]->value;

@@ -17,8 +17,8 @@
 #include "io/process.h"
 #include "vm/task.h"
 
-#define SWTPM        "/usr/bin/swtpm"
-#define READY_WITHIN (30 * ATL_SECOND)
+#define SWTPM "/usr/bin/swtpm"
+constexpr atl_ns READY_WITHIN = 30 * ATL_SECOND;
 
 enum command { GET_CAPABILITY = 1, SHUTDOWN = 3 }; /* of swtpm's control channel */
 

@@ -11,7 +11,7 @@
 #include "task/wait.h"
 #include "vm/processor.h"
 
-enum { STAND_IN_BYTES = 4096 };
+constexpr int STAND_IN_BYTES = 4096;
 
 struct trial_result {
     struct atl_error error;

@@ -20,7 +20,7 @@
 
 /* libvirt waits 5 s for each device. A slow guest gets the rest of this time, counted for the whole change.
  */
-#define RELEASE_WITHIN (8 * ATL_SECOND)
+constexpr atl_ns RELEASE_WITHIN = 8 * ATL_SECOND;
 
 void compute_vm_log_without_effect(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
 {
@@ -175,7 +175,7 @@ static enum atl_code change_vcpus(const struct hot *hot, struct atl_error *err)
 /* Each increase adds one module. A decrease removes whole modules, the newest first. */
 static enum atl_code change_memory(const struct hot *hot, struct atl_error *err)
 {
-    enum { BLOCK_MIB = 128 }; /* Linux adds memory in blocks of this size */
+    constexpr int BLOCK_MIB = 128; /* Linux adds memory in blocks of this size */
     const char *domain = hot->domain;
     uint64_t wanted = compute_memory_mib(hot->guest.config);
     uint64_t present =
@@ -282,7 +282,7 @@ static enum atl_code plug_controller(struct hot *hot, uint32_t index, const stru
 /* Removes the unused controllers above the last disk. One that the guest keeps does no harm. */
 static void unplug_idle_controllers(const struct hot *hot)
 {
-    enum { CONTROLLERS = 31 };
+    constexpr int CONTROLLERS = 31;
     const char *domain = "";
     enum atl_code code = read_domain(hot->worker, &domain, NULL);
     for (uint32_t index = CONTROLLERS; code == ATL_OK && index-- > 0;) {

@@ -5,7 +5,7 @@
 #include "vm/hardware/host.h"
 #include "vm/task.h"
 
-enum { ATTACH_WITHIN_S = 5 };
+constexpr int ATTACH_WITHIN_S = 5;
 
 /* A device that returns has a new number, so the domain still has it with the old one. */
 static enum atl_code attach_usb(struct compute_vm_task *worker, const struct compute_usb_arrival *arrival,

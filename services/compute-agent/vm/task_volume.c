@@ -244,7 +244,7 @@ void compute_vm_release_volumes(struct compute_vm_task *worker)
  */
 static bool has_checksums(int fd)
 {
-    enum { ZFS_MAGIC = 0x2fc12fc1 };
+    constexpr int ZFS_MAGIC = 0x2fc12fc1;
     struct statfs fs;
     int flags = 0;
     if (fstatfs(fd, &fs) != 0)

@@ -10,8 +10,8 @@
 #include "io/log.h"
 #include "vm/vm.h"
 
-#define POLL_PERIOD      (2 * ATL_SECOND)
-#define RETRY_TASK_AFTER (300 * ATL_SECOND)
+constexpr atl_ns POLL_PERIOD = 2 * ATL_SECOND;
+constexpr atl_ns RETRY_TASK_AFTER = 300 * ATL_SECOND;
 
 struct watched {
     uint32_t vmid;

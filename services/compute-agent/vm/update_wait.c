@@ -9,7 +9,7 @@
 #include "node/barrier.h"
 #include "vm/vm.h"
 
-#define CONVERSION_WAIT (10 * ATL_SECOND)
+constexpr atl_ns CONVERSION_WAIT = 10 * ATL_SECOND;
 
 struct compute_vm_wait {
     struct compute_vm_wait *next;

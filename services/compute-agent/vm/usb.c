@@ -10,7 +10,7 @@
 #include "vm/hardware/host.h"
 #include "vm/vm.h"
 
-#define PERIOD (2 * ATL_SECOND)
+constexpr atl_ns PERIOD = 2 * ATL_SECOND;
 
 struct compute_vm_usb {
     struct compute_job job; /* must be first: callbacks cast the job */

@@ -6,7 +6,7 @@
 #include "vm/vm.h"
 
 /* The task checks each source again, so a slow one need not use up the time of the request. */
-#define SOURCES_WITHIN (10 * ATL_SECOND)
+constexpr atl_ns SOURCES_WITHIN = 10 * ATL_SECOND;
 
 struct lookup { /* lives in the arena of the request */
     struct compute_vm_module *qemu;

@@ -4,7 +4,7 @@
 
 #include "pure/base/base.h"
 
-enum { FS_RECENT_MAX = 256 };
+constexpr int FS_RECENT_MAX = 256;
 
 /* Starts zeroed. The oldest entry gives way. */
 struct fs_recent {

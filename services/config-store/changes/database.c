@@ -14,7 +14,10 @@
 #include "pure/codec/codec.h"
 #include "pure/codec/pack.h"
 
-enum { ID_SIZE = 20, ROW_OVERHEAD = 128, PAGE_ROWS = 256, PAGE_BYTES = 512 << 10 };
+constexpr int ID_SIZE = 20;
+constexpr int ROW_OVERHEAD = 128;
+constexpr int PAGE_ROWS = 256;
+constexpr int PAGE_BYTES = 512 << 10;
 
 enum record_statement {
     START_WRITE,

@@ -7,7 +7,7 @@
 #include "pure/base/error.h"
 
 /* The oldest entries go when all together, with their indexes, pass this size. */
-enum { CONFIG_RECORD_BYTES_MAX = 32 << 20 };
+constexpr int CONFIG_RECORD_BYTES_MAX = 32 << 20;
 
 enum config_edge { CONFIG_NO_EDGE, CONFIG_EDGE_CREATE, CONFIG_EDGE_DELETE };
 

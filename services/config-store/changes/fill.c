@@ -10,11 +10,11 @@
 #include "pure/base/text.h"
 #include "pure/codec/pack.h"
 
-#define FIRST_PAUSE    (100 * ATL_MS)
-#define LONGEST_PAUSE  (15 * ATL_SECOND)
-#define FETCH_DEADLINE (10 * ATL_SECOND)
+constexpr atl_ns FIRST_PAUSE = 100 * ATL_MS;
+constexpr atl_ns LONGEST_PAUSE = 15 * ATL_SECOND;
+constexpr atl_ns FETCH_DEADLINE = 10 * ATL_SECOND;
 
-enum { FETCH_BYTES = 512 << 10 };
+constexpr int FETCH_BYTES = 512 << 10;
 
 /* A round asks each node for each gap, and skips a node after its first failure. */
 struct config_fill_round {

@@ -9,8 +9,8 @@
 #include "pure/base/array.h"
 #include "pure/codec/codec.h"
 
-#define FOREIGN_COMMIT_DELAY (100 * ATL_MS)
-enum { DELAYED_BYTES_MAX = 256 << 10 };
+constexpr atl_ns FOREIGN_COMMIT_DELAY = 100 * ATL_MS;
+constexpr int DELAYED_BYTES_MAX = 256 << 10;
 
 static const struct atl_revision last_revision = {UINT64_MAX, UINT64_MAX};
 

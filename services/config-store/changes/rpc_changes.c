@@ -8,7 +8,8 @@
 #include "core/changes/undo.h"
 #include "pure/codec/pack.h"
 
-enum { LIST_LIMIT = 100, LIST_BYTES_MAX = 6 << 20 };
+constexpr int LIST_LIMIT = 100;
+constexpr int LIST_BYTES_MAX = 6 << 20;
 
 void config_changes_when_current(struct config_changes *changes, config_shared_confirm_fn *fn, void *user)
 {

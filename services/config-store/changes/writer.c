@@ -11,7 +11,8 @@
 #include "pure/base/array.h"
 #include "pure/codec/pack.h"
 
-enum { QUEUED_BYTES_MAX = 8 << 20, SCANS_MAX = 256 };
+constexpr int QUEUED_BYTES_MAX = 8 << 20;
+constexpr int SCANS_MAX = 256;
 
 struct config_record_job {
     struct atl_pool_job job; /* must be the first member */

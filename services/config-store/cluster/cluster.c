@@ -24,9 +24,9 @@
 #include "view/view.h"
 #include "workers.atl.h"
 
-#define TICK           ATL_SECOND
-#define RELOAD_TIMEOUT (10 * ATL_SECOND)
-#define MEMBERS_WITHIN ATL_SECOND
+constexpr atl_ns TICK = ATL_SECOND;
+constexpr atl_ns RELOAD_TIMEOUT = 10 * ATL_SECOND;
+constexpr atl_ns MEMBERS_WITHIN = ATL_SECOND;
 
 /* --- corosync.conf --- */
 

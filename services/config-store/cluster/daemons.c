@@ -14,9 +14,9 @@
 #include "io/wait.h"
 #include "tool/unit.h"
 
-#define DAEMON_TIMEOUT (15 * ATL_SECOND)
-#define TASK_TIMEOUT   (2 * ATL_MINUTE) /* longer than the 90 s that systemd gives a unit */
-enum { PAUSE_MS = 50 };
+constexpr atl_ns DAEMON_TIMEOUT = 15 * ATL_SECOND;
+constexpr atl_ns TASK_TIMEOUT = 2 * ATL_MINUTE; /* longer than the 90 s that systemd gives a unit */
+constexpr int PAUSE_MS = 50;
 
 /* After a restart or a final stop, the caller checks the result itself. */
 static enum atl_code control_unit(const char *name, enum config_daemon_action action, atl_ns timeout,

@@ -13,8 +13,9 @@
 #include "pure/base/text.h"
 #include "pure/formats/stored_format.h"
 
-#define CALL_DEADLINE (30 * ATL_SECOND)
-enum { RETRY_TICKS = 2, FAILURE_TICKS = 60 };
+constexpr atl_ns CALL_DEADLINE = 30 * ATL_SECOND;
+constexpr int RETRY_TICKS = 2;
+constexpr int FAILURE_TICKS = 60;
 
 /*
  * Saves the whole tree, so that `atoll-snapshot rollback` can put it in the place of tree.db. Its epoch is

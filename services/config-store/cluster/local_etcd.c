@@ -6,8 +6,8 @@
 #include "io/random.h"
 #include "tree/drivers/etcd_keys.h"
 
-#define CALL_TIMEOUT ATL_SECOND
-#define PAUSE        (100 * ATL_MS)
+constexpr atl_ns CALL_TIMEOUT = ATL_SECOND;
+constexpr atl_ns PAUSE = 100 * ATL_MS;
 
 static size_t split_endpoints(const char *endpoints, struct atl_arena *arena,
                               const char *list[ATL_GRPC_ENDPOINTS_MAX])

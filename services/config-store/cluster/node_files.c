@@ -14,7 +14,8 @@
 #include "io/fs.h"
 #include "io/loop.h"
 
-enum { FILE_MAX_BYTES = 1 << 20, WIPE_DESCRIPTORS = 16 };
+constexpr int FILE_MAX_BYTES = 1 << 20;
+constexpr int WIPE_DESCRIPTORS = 16;
 
 const char *config_node_files_path(const struct config_node_files *node_files, const char *name,
                                    struct atl_arena *arena)

@@ -7,8 +7,8 @@
 #include "view/status_relay.h"
 #include "view/view.h"
 
-#define EVERY (10 * ATL_SECOND) /* repeated for nodes that start later */
-enum { TASKS_MAX = 16 };
+constexpr atl_ns EVERY = 10 * ATL_SECOND; /* repeated for nodes that start later */
+constexpr int TASKS_MAX = 16;
 
 struct entry {
     char upid[ATL_UPID_MAX];

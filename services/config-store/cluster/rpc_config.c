@@ -14,7 +14,8 @@
 #include "task/request.h"
 #include "view/view.h"
 
-enum { API_VERSION = 1, HEX_DIGEST = 64 };
+constexpr int API_VERSION = 1;
+constexpr int HEX_DIGEST = 64;
 
 enum atl_code config_links_read(Atoll__Cluster__V1__LinkSlot *const *slots, size_t count,
                                 const char *ret_links[CONFIG_LINKS_MAX], struct atl_error *err)

@@ -9,7 +9,7 @@
 #include "pure/codec/codec.h"
 #include "tree/retry.h"
 
-enum { TRIES_MAX = 5 };
+constexpr int TRIES_MAX = 5;
 
 struct announce_op { /* lives as long as the request */
     struct config_service *config;

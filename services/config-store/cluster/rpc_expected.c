@@ -1,7 +1,7 @@
 /* Sets the votes that corosync expects, until its configuration next changes. */
 #include "cluster/internal.h"
 
-#define LIMIT (5 * ATL_SECOND)
+constexpr atl_ns LIMIT = 5 * ATL_SECOND;
 
 static void on_end(const struct atl_process_end *end, void *user)
 {

@@ -6,9 +6,9 @@
 #include "cluster/tree_file.h"
 #include "io/log.h"
 
-#define CALL_DEADLINE (10 * ATL_SECOND)
-#define SEEN_WITHIN   (15 * ATL_SECOND) /* the tree may show the removal even if the answer is lost */
-#define ANSWER_FIRST  (300 * ATL_MS)    /* time to send the answer before the restart */
+constexpr atl_ns CALL_DEADLINE = 10 * ATL_SECOND;
+constexpr atl_ns SEEN_WITHIN = 15 * ATL_SECOND; /* the tree may show the removal even if the answer is lost */
+constexpr atl_ns ANSWER_FIRST = 300 * ATL_MS;   /* time to send the answer before the restart */
 
 static void on_end(void *user)
 {

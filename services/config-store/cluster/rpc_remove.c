@@ -9,9 +9,9 @@
 #include "pure/base/text.h"
 #include "tree/request_author.h"
 
-#define CALL_TIMEOUT (5 * ATL_SECOND)
+constexpr atl_ns CALL_TIMEOUT = 5 * ATL_SECOND;
 
-enum { OPS_FOR_REFERENCES = 20 };
+constexpr int OPS_FOR_REFERENCES = 20;
 
 struct removal {
     struct config_cluster *cluster;

@@ -18,10 +18,10 @@
 #include "tree/drivers/etcd_move.h"
 #include "tree/retry.h"
 
-#define MOVE_TIMEOUT       (60 * ATL_SECOND)
-#define VOTE_TIMEOUT       (20 * ATL_SECOND)
-#define CONFIGURED_TIMEOUT (30 * ATL_SECOND)
-enum { LEAVE_TRIES_MAX = 20 };
+constexpr atl_ns MOVE_TIMEOUT = 60 * ATL_SECOND;
+constexpr atl_ns VOTE_TIMEOUT = 20 * ATL_SECOND;
+constexpr atl_ns CONFIGURED_TIMEOUT = 30 * ATL_SECOND;
+constexpr int LEAVE_TRIES_MAX = 20;
 
 void config_cluster_start_done(struct config_cluster_start *start)
 {

@@ -16,10 +16,10 @@
 #include "task/undone.h"
 #include "tree/drivers/seal.h"
 
-#define ETCD_TIMEOUT    (30 * ATL_SECOND)
-#define RESTART_TIMEOUT (90 * ATL_SECOND)
-#define QUORUM_TIMEOUT  (30 * ATL_SECOND)
-enum { PAUSE_MS = 100 };
+constexpr atl_ns ETCD_TIMEOUT = 30 * ATL_SECOND;
+constexpr atl_ns RESTART_TIMEOUT = 90 * ATL_SECOND;
+constexpr atl_ns QUORUM_TIMEOUT = 30 * ATL_SECOND;
+constexpr int PAUSE_MS = 100;
 
 /* --- addresses --- */
 

@@ -16,9 +16,9 @@
 #include "tree/drivers/backend_options.h"
 #include "tree/drivers/etcd_move.h"
 
-#define PAGE_DEADLINE (10 * ATL_SECOND)
-#define MOVE_TIMEOUT  (5 * ATL_MINUTE)
-enum { TRIES_MAX = 5 };
+constexpr atl_ns PAGE_DEADLINE = 10 * ATL_SECOND;
+constexpr atl_ns MOVE_TIMEOUT = 5 * ATL_MINUTE;
+constexpr int TRIES_MAX = 5;
 
 /* --- reading the current tree --- */
 

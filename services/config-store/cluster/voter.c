@@ -9,8 +9,8 @@
 #include "core/cluster/voter.h"
 #include "io/log.h"
 
-#define CALL_TIMEOUT (5 * ATL_SECOND)
-#define CHECK_EVERY  (20 * ATL_SECOND) /* while the local etcd is a member */
+constexpr atl_ns CALL_TIMEOUT = 5 * ATL_SECOND;
+constexpr atl_ns CHECK_EVERY = 20 * ATL_SECOND; /* while the local etcd is a member */
 
 struct config_voter {
     struct config_cluster *cluster;

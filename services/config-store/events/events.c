@@ -8,9 +8,11 @@
 #include "io/random.h"
 #include "view/view.h"
 
-enum { ENTRIES_MAX = 1 << 17, JOURNAL_BYTES_MAX = 16 << 20, TICKS_PER_POLL = 5 };
+constexpr int ENTRIES_MAX = 1 << 17;
+constexpr int JOURNAL_BYTES_MAX = 16 << 20;
+constexpr int TICKS_PER_POLL = 5;
 
-#define DELIVERY_DELAY (20 * ATL_MS) /* collects a burst of changes into one answer */
+constexpr atl_ns DELIVERY_DELAY = 20 * ATL_MS; /* collects a burst of changes into one answer */
 
 static void on_delivery(void *user)
 {

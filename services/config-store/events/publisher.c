@@ -13,14 +13,12 @@
 #include "events/internal.h"
 #include "io/log.h"
 
-enum {
-    MESSAGE_BYTES = 32 << 10,
-    QUEUE_MESSAGES = 1000, /* per subscriber; the queues share their messages */
-    INPUT_BYTES_MAX = 4096,
-    ZAP_REQUEST_ID = 1, /* frames of a request; ZeroMQ RFC 27 */
-    ZAP_CLIENT_KEY = 6,
-    KEY_BYTES = 32,
-};
+constexpr int MESSAGE_BYTES = 32 << 10;
+constexpr int QUEUE_MESSAGES = 1000; /* per subscriber; the queues share their messages */
+constexpr int INPUT_BYTES_MAX = 4096;
+constexpr int ZAP_REQUEST_ID = 1; /* frames of a request; ZeroMQ RFC 27 */
+constexpr int ZAP_CLIENT_KEY = 6;
+constexpr int KEY_BYTES = 32;
 
 struct config_publisher {
     struct config_events *events;

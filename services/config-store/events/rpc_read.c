@@ -7,12 +7,10 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum {
-    ANSWER_BYTES = 128 << 10,
-    WAITERS_PER_CALLER = 256, /* half of the requests that the bus serves for one gateway */
-    WAITERS_PER_USER = 128,
-    WAIT_DEFAULT_S = 10,
-};
+constexpr int ANSWER_BYTES = 128 << 10;
+constexpr int WAITERS_PER_CALLER = 256; /* half of the requests that the bus serves for one gateway */
+constexpr int WAITERS_PER_USER = 128;
+constexpr int WAIT_DEFAULT_S = 10;
 
 /* Lives in the arena of its request. */
 struct config_event_waiter {

@@ -8,7 +8,7 @@
 #include "io/fs.h"
 #include "pure/base/number.h"
 
-#define POLL_DEADLINE (4 * ATL_SECOND)
+constexpr atl_ns POLL_DEADLINE = 4 * ATL_SECOND;
 
 static const char *const names[] = {"api-gateway",   "backup-agent", "compute-agent", "config-fs",
                                     "config-store",  "ha-crm",       "ha-lrm",        "sdn-agent",

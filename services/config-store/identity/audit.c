@@ -16,9 +16,12 @@
 #include "pure/codec/codec.h"
 #include "view/view.h"
 
-#define NODE_DEADLINE (20 * ATL_SECOND)
+constexpr atl_ns NODE_DEADLINE = 20 * ATL_SECOND;
 
-enum { FILE_BYTES = 4 << 20, SEARCHES_MAX = 16, CHANGE_FILES = 8, STRANGER_FILES = 2 };
+constexpr int FILE_BYTES = 4 << 20;
+constexpr int SEARCHES_MAX = 16;
+constexpr int CHANGE_FILES = 8;
+constexpr int STRANGER_FILES = 2;
 
 struct config_audit {
     struct config_service *config;

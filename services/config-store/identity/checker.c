@@ -13,16 +13,14 @@
 #include "io/random.h"
 #include "pure/base/text.h"
 
-enum {
-    THREADS = 2,
-    QUEUE_MAX = 64,
-    ARGON_PASSES = 2,
-    ARGON_KIB = 19456, /* 19 MiB per login, at most two at a time */
-    SALT_SIZE = 16,
-    HASH_BYTES = 32,
-    PAM_DEADLINE_S = 20,
-    USER_MAX = 80,
-};
+constexpr int THREADS = 2;
+constexpr int QUEUE_MAX = 64;
+constexpr int ARGON_PASSES = 2;
+constexpr int ARGON_KIB = 19456; /* 19 MiB per login, at most two at a time */
+constexpr int SALT_SIZE = 16;
+constexpr int HASH_BYTES = 32;
+constexpr int PAM_DEADLINE_S = 20;
+constexpr int USER_MAX = 80;
 
 struct job {
     struct atl_pool_job pool_job; /* must be the first member */
@@ -86,7 +84,10 @@ bool config_password_matches(const char *hash, const char *password, bool *ret_o
 
 static enum atl_code check_exit(const struct atl_process_end *end, struct atl_error *err)
 {
-    enum { RIGHT = 0, WRONG = 1, NO_RIGHTS = 3, REFUSED = 4 };
+    constexpr int RIGHT = 0;
+    constexpr int WRONG = 1;
+    constexpr int NO_RIGHTS = 3;
+    constexpr int REFUSED = 4;
     int code = end->exit_status;
     if (end->timed_out)
         return atl_fail(err, ATL_E_DEADLINE, NULL, "PAM did not answer within %d s", PAM_DEADLINE_S);

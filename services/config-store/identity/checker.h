@@ -8,7 +8,8 @@
 #include "io/loop.h"
 #include "pure/base/error.h"
 
-enum { CONFIG_HASH_MAX = 256, CONFIG_PASSWORD_MAX = 128 };
+constexpr int CONFIG_HASH_MAX = 256;
+constexpr int CONFIG_PASSWORD_MAX = 128;
 
 struct config_checker;
 

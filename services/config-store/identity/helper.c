@@ -11,7 +11,7 @@
 #include "io/process.h"
 #include "pure/codec/pack.h"
 
-enum { CALLS_PER_REALM = 8 };
+constexpr int CALLS_PER_REALM = 8;
 
 struct call {
     LIST_ENTRY(call) link;

@@ -22,7 +22,7 @@
 #include "io/random.h"
 #include "pure/access/assertion.h"
 
-enum { RSA_BITS = 2048 };
+constexpr int RSA_BITS = 2048;
 
 struct config_identity {
     struct config_service *config;

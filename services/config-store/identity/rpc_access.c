@@ -148,7 +148,7 @@ static void handle_list_acl(struct config_service *config, struct atl_request *r
     atl_request_reply(request, &reply.base);
 }
 
-enum { RULES_AT_ONCE_MAX = 20000 };
+constexpr int RULES_AT_ONCE_MAX = 20000;
 
 struct rule_change {
     const Atoll__Access__V1__UpdateAclRequest *params;

@@ -14,9 +14,10 @@
 #include "io/process.h"
 #include "pure/base/text.h"
 
-#define HELPER_DEADLINE (10 * ATL_SECOND)
-#define RETRY_DELAY     (5 * ATL_SECOND)
-enum { DIGESTS_BYTES_MAX = 8 << 20, HELPER_LACKS_RIGHTS = 3 };
+constexpr atl_ns HELPER_DEADLINE = 10 * ATL_SECOND;
+constexpr atl_ns RETRY_DELAY = 5 * ATL_SECOND;
+constexpr int DIGESTS_BYTES_MAX = 8 << 20;
+constexpr int HELPER_LACKS_RIGHTS = 3;
 
 struct shadow_waiter {
     struct shadow_waiter *next;

@@ -13,7 +13,7 @@
 #include "io/zone.h"
 #include "pure/access/ticket.h"
 
-enum { PERIOD_S = 60 };
+constexpr int PERIOD_S = 60;
 
 struct config_sync_scheduler {
     struct config_service *config;

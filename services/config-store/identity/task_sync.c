@@ -4,8 +4,8 @@
 #include "identity/rpc_realms.h"
 #include "task/undone.h"
 
-#define LIST_TIMEOUT   (10 * ATL_MINUTE)
-#define APPLY_DEADLINE ATL_MINUTE
+constexpr atl_ns LIST_TIMEOUT = 10 * ATL_MINUTE;
+constexpr atl_ns APPLY_DEADLINE = ATL_MINUTE;
 
 static void log_report(struct atl_task *task, const Atoll__Access__V1__SyncReport *report, bool dry_run)
 {

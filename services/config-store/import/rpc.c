@@ -22,8 +22,10 @@
 #include "pure/formats/base64.h"
 #include "task/request.h"
 
-enum { PART_BYTES = 120 << 10, ENTRIES_MAX = 5000, KEPT_S = 3600 };
-#define SWEEP_PERIOD (10 * ATL_MINUTE)
+constexpr int PART_BYTES = 120 << 10;
+constexpr int ENTRIES_MAX = 5000;
+constexpr int KEPT_S = 3600;
+constexpr atl_ns SWEEP_PERIOD = 10 * ATL_MINUTE;
 
 const char *const config_import_task_types[] = {"pveimport", "pveconfirm", "pvecancel", "pveexport", NULL};
 

@@ -189,7 +189,7 @@ static void handle_resources(struct config_service *config, struct atl_request *
 static void handle_notes(struct config_service *config, struct atl_request *request,
                          const Atoll__Cluster__V1__SearchNotesRequest *params)
 {
-    enum { DEFAULT_LIMIT = 50 };
+    constexpr int DEFAULT_LIMIT = 50;
     const struct config_status *status = config_view_status(config->view);
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
@@ -399,7 +399,7 @@ static void on_ids_found(const struct atl_reply *reply, void *user)
 /* The search for one id is cheap, and usually finds nothing. Only otherwise it asks for all ids. */
 static void choose_id(struct next_id_op *op)
 {
-    enum { SEARCH_MS = 1200 };
+    constexpr int SEARCH_MS = 1200;
     auto reply = pb_cluster_get_next_id_reply();
     struct atl_error error = {0};
     if (config_next_id_except(config_store_tree(op->config->store), &op->taken, &reply.vmid, &error) !=

@@ -15,7 +15,7 @@
 #include "tree/file_edit.h"
 #include "view/view.h"
 
-enum { TAGS_MAX = 4096 };
+constexpr int TAGS_MAX = 4096;
 
 #define DATACENTER "datacenter.cfg"
 

@@ -26,7 +26,9 @@
 #include "tree/retry.h"
 #include "workers/workers.h"
 
-enum { PAGE_BYTES_MAX = 4 << 20, PAGE_FILES_MAX = 4096, PREFIXES_MAX = 32 };
+constexpr int PAGE_BYTES_MAX = 4 << 20;
+constexpr int PAGE_FILES_MAX = 4096;
+constexpr int PREFIXES_MAX = 32;
 
 /* --- reading
  * ------------------------------------------------------------------------------------------------ */

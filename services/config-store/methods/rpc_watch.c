@@ -14,16 +14,14 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum {
-    WATCHERS_MAX = 1024,
-    PREFIXES_MAX = 32,
-    WAIT_DEFAULT_MS = 25000,
-    WAIT_MAX_MS = 55000,
-    BYTES_MAX = 8 << 20, /* per answer; the next answer has the rest */
-};
-#define PROGRESS_DELAY (10 * ATL_MS)
-#define PATIENT_DELAY  (5 * ATL_SECOND)
-#define FROZEN_EVERY   (500 * ATL_MS) /* interval of the check for a frozen tree */
+constexpr int WATCHERS_MAX = 1024;
+constexpr int PREFIXES_MAX = 32;
+constexpr int WAIT_DEFAULT_MS = 25000;
+constexpr int WAIT_MAX_MS = 55000;
+constexpr int BYTES_MAX = 8 << 20; /* per answer; the next answer has the rest */
+constexpr atl_ns PROGRESS_DELAY = 10 * ATL_MS;
+constexpr atl_ns PATIENT_DELAY = 5 * ATL_SECOND;
+constexpr atl_ns FROZEN_EVERY = 500 * ATL_MS; /* interval of the check for a frozen tree */
 
 struct watcher {
     struct watcher *next;

@@ -6,7 +6,7 @@
 
 #include "io/process.h"
 
-enum { TICKS_PER_STEP = 6 };
+constexpr int TICKS_PER_STEP = 6;
 
 static void on_tick(void *user)
 {

@@ -10,7 +10,7 @@
 #include "core/metrics/export.h"
 #include "io/process.h"
 
-enum { CONFIG_HISTORY_STEP_S = 60 };
+constexpr int CONFIG_HISTORY_STEP_S = 60;
 
 struct config_metrics {
     struct config_service *config;

@@ -11,7 +11,10 @@
 #include "pure/formats/lines.h"
 #include "view/view.h"
 
-enum { RUNNING_MAX = 2, READS_MAX = 256, OUTPUT_MAX = 1 << 20, FIXED_ARGUMENTS = 9 };
+constexpr int RUNNING_MAX = 2;
+constexpr int READS_MAX = 256;
+constexpr int OUTPUT_MAX = 1 << 20;
+constexpr int FIXED_ARGUMENTS = 9;
 
 static const atl_ns read_timeout = 20 * ATL_SECOND;
 

@@ -5,7 +5,7 @@
 #include "metrics/metrics.h"
 #include "view/view.h"
 
-enum { LOG_DEFAULT = 50 };
+constexpr int LOG_DEFAULT = 50;
 
 static void handle_export(struct config_metrics *metrics, struct atl_request *request,
                           const Atoll__Metrics__V1__ExportRequest *in)

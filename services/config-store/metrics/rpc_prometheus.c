@@ -11,8 +11,8 @@
 #include "pure/base/array.h"
 #include "view/view.h"
 
-enum { TEXT_MAX_BYTES = 15 << 20 };
-#define POLL_DEADLINE (2 * ATL_SECOND)
+constexpr int TEXT_MAX_BYTES = 15 << 20;
+constexpr atl_ns POLL_DEADLINE = 2 * ATL_SECOND;
 
 struct node_poll {
     struct config_scrape_op *op;

@@ -11,8 +11,8 @@
 #include "pure/codec/codec.h"
 #include "sites/sites.h"
 
-#define START_TIME (10 * ATL_SECOND)
-#define START_POLL (50 * ATL_MS)
+constexpr atl_ns START_TIME = 10 * ATL_SECOND;
+constexpr atl_ns START_POLL = 50 * ATL_MS;
 
 struct relay_op { /* lives as long as its request */
     struct config_site_relay *relay;

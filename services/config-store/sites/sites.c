@@ -8,7 +8,7 @@
 #include "pure/access/site_proof.h"
 #include "view/view.h"
 
-#define TICK (5 * ATL_SECOND)
+constexpr atl_ns TICK = 5 * ATL_SECOND;
 
 struct config_sites {
     struct config_site_relay relay;

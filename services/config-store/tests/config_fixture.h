@@ -10,7 +10,7 @@
 #include "io/loop.h"
 #include "pure/base/arena.h"
 
-enum { CONFIG_FIXTURE_OPTIONS = 11 };
+constexpr int CONFIG_FIXTURE_OPTIONS = 11;
 
 struct config_fixture {
     char dir[64];                                /* with run/ and state/ */

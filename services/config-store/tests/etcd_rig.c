@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#define LIMIT (60 * ATL_SECOND)
+constexpr atl_ns LIMIT = 60 * ATL_SECOND;
 
 static struct atl_error err;
 

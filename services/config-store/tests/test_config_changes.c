@@ -282,7 +282,10 @@ static void a_gap_shrinks_to_what_all_nodes_lack(void **)
 
 static void the_oldest_entries_go_at_the_bound(void **)
 {
-    enum { BOUND = 1 << 20, ROWS = 2500, ROW_BYTES = 896, KEPT = 1024 };
+    constexpr int BOUND = 1 << 20;
+    constexpr int ROWS = 2500;
+    constexpr int ROW_BYTES = 896;
+    constexpr int KEPT = 1024;
     char folder[] = "/tmp/atoll-changes-XXXXXX";
     struct config_record_rows rows;
     struct stat status;

@@ -3,7 +3,7 @@
 #include "atoll/cluster/v1/options.atl.h"
 #include "core/tree/datacenter.h"
 
-enum { PARAMS_MAX = 6 };
+constexpr int PARAMS_MAX = 6;
 
 struct change {
     const char *before;

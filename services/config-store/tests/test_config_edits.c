@@ -14,8 +14,10 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-enum { NODES = 2, ROUNDS = 20, LOCKERS = 3 };
-#define LIMIT (90 * ATL_SECOND)
+constexpr int NODES = 2;
+constexpr int ROUNDS = 20;
+constexpr int LOCKERS = 3;
+constexpr atl_ns LIMIT = 90 * ATL_SECOND;
 
 static struct node {
     struct config_fixture f;

@@ -400,7 +400,7 @@ static void another_tree_replaces_the_first(void **)
 
 /* --- three members --- */
 
-enum { STORM = 600 };
+constexpr int STORM = 600;
 
 static struct rig_answer answers[STORM];
 static char paths[STORM][24];

@@ -14,7 +14,7 @@
     "{\"info\":{\"id\":\"b\",\"type\":\"webauthn\",\"enable\":1},\"credential\":\"AA\","                     \
     "\"public_key\":\"AA\",\"counter\":5}]}"
 
-enum { RFC_TIME = 1111111109 };
+constexpr int RFC_TIME = 1111111109;
 
 static struct atl_arena arena;
 static struct atl_error err;

@@ -2,7 +2,8 @@
 #include "atl_test.h"
 #include "core/cluster/rotation.h"
 
-enum { NODES = 4, STEPS_MAX = 400 };
+constexpr int NODES = 4;
+constexpr int STEPS_MAX = 400;
 
 static struct config_rotation_node nodes[NODES];
 static struct config_rotation_view view;

@@ -14,16 +14,14 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-enum {
-    WRITES = 480,
-    BURST = 8,       /* writes that share a commit */
-    ENDING = 4,      /* watchers that time out in the round of the burst */
-    COMERS = 24,     /* watch again as soon as they are answered */
-    STAYERS = 16,    /* watch an unchanged prefix and get only progress notices */
-    PAUSE_MAX = 14,  /* ms between bursts; progress is reported 10 ms after a commit */
-    COMER_WAITS = 5, /* their waits, ms: 0..4 */
-};
-#define LIMIT (60 * ATL_SECOND)
+constexpr int WRITES = 480;
+constexpr int BURST = 8;       /* writes that share a commit */
+constexpr int ENDING = 4;      /* watchers that time out in the round of the burst */
+constexpr int COMERS = 24;     /* watch again as soon as they are answered */
+constexpr int STAYERS = 16;    /* watch an unchanged prefix and get only progress notices */
+constexpr int PAUSE_MAX = 14;  /* ms between bursts; progress is reported 10 ms after a commit */
+constexpr int COMER_WAITS = 5; /* their waits, ms: 0..4 */
+constexpr atl_ns LIMIT = 60 * ATL_SECOND;
 
 struct watch {
     uint32_t wait_ms;

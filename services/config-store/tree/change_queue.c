@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#define YIELD     (4 * ATL_MS) /* head start for other nodes: one commit and its watch event */
-#define CONTENDED ATL_SECOND   /* other nodes count as busy for this long after a lost race */
+constexpr atl_ns YIELD = 4 * ATL_MS;     /* head start for other nodes: one commit and its watch event */
+constexpr atl_ns CONTENDED = ATL_SECOND; /* other nodes count as busy for this long after a lost race */
 
 struct turn {
     struct turn *next;

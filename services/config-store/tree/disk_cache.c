@@ -14,10 +14,10 @@
 #include "pure/base/array.h"
 #include "tree/drivers/backend.h"
 
-#define NAME        "last.db"
-#define WRITE_AFTER (100 * ATL_MS)
-#define WRITE_AGAIN (5 * ATL_SECOND) /* after a failure */
-#define TOUCH_EVERY (2 * ATL_SECOND)
+#define NAME "last.db"
+constexpr atl_ns WRITE_AFTER = 100 * ATL_MS;
+constexpr atl_ns WRITE_AGAIN = 5 * ATL_SECOND; /* after a failure */
+constexpr atl_ns TOUCH_EVERY = 2 * ATL_SECOND;
 
 struct job { /* one batch for the thread; all its data lives in the arena */
     struct atl_arena arena;

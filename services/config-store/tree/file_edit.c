@@ -11,7 +11,7 @@
 #include "pure/base/array.h"
 
 /* For user.cfg and its secrets together. The tree allows a little more, for guests that join pools. */
-enum { ACCOUNTS_MIB_MAX = 7 };
+constexpr int ACCOUNTS_MIB_MAX = 7;
 
 void config_edit_begin(struct config_edit *edit, struct config_service *config, struct atl_request *request)
 {

@@ -9,7 +9,7 @@
 #include "pure/config/references.h"
 #include "tree/retry.h"
 
-enum { CONFIG_EDIT_FILES = 32 };
+constexpr int CONFIG_EDIT_FILES = 32;
 
 /* Clients match this text between "create user failed: " and the cause. */
 #define CONFIG_USERS_LOCKED "error during cfs-locked 'file-user_cfg' operation: "

@@ -8,7 +8,7 @@
 #include "tree/store.h"
 
 /* With two busy nodes, an attempt loses about every second race. */
-enum { CONFIG_TRIES_MAX = 32 };
+constexpr int CONFIG_TRIES_MAX = 32;
 
 /* Lives in the request's arena, so answering the request frees it. */
 struct config_retry {

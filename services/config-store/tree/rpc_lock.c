@@ -10,7 +10,7 @@
 #include "tree/file_edit.h"
 #include "tree/retry.h"
 
-enum { WAITERS_MAX = 1024 };
+constexpr int WAITERS_MAX = 1024;
 
 /* A request for a lock, until it is answered. */
 struct waiter {

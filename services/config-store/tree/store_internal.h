@@ -5,7 +5,8 @@
 #include "tree/disk_cache.h"
 #include "tree/store.h"
 
-enum { CONFIG_QUEUE_MAX = 256, CONFIG_HOOKS_MAX = 8 };
+constexpr int CONFIG_QUEUE_MAX = 256;
+constexpr int CONFIG_HOOKS_MAX = 8;
 
 struct config_queued { /* a transaction that was applied and waits for the commit */
     config_store_done_fn *fn;

@@ -11,12 +11,12 @@
 #include "pure/base/text.h"
 #include "tree/store_internal.h"
 
-#define START_TIMEOUT    (30 * ATL_SECOND)
-#define COPY_TIMEOUT     (3 * ATL_SECOND)
-#define CONFIRMED        (3 * ATL_SECOND) /* a healthy backend confirms the tree more often than this */
-#define WRITABLE_TIMEOUT (5 * ATL_SECOND)
+constexpr atl_ns START_TIMEOUT = 30 * ATL_SECOND;
+constexpr atl_ns COPY_TIMEOUT = 3 * ATL_SECOND;
+constexpr atl_ns CONFIRMED = 3 * ATL_SECOND; /* a healthy backend confirms the tree more often than this */
+constexpr atl_ns WRITABLE_TIMEOUT = 5 * ATL_SECOND;
 
-enum { TRIES_MAX = 5 };
+constexpr int TRIES_MAX = 5;
 
 struct config_pending {
     struct config_pending *next;

@@ -9,7 +9,7 @@
 #include "tree/store.h"
 #include "view/view.h"
 
-enum { TEXT_MAX = 512 };
+constexpr int TEXT_MAX = 512;
 
 static void add_run(const char *job, const Atoll__Backup__V1__NodeRun *run,
                     Atoll__Cluster__V1__GetStatusReply *status, struct atl_arena *arena)

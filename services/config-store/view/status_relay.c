@@ -7,9 +7,11 @@
 #include "atoll/store/v1/status.atl.h"
 #include "service/cluster.h"
 
-enum { SOURCES_MAX = 8, IN_FLIGHT_MAX = 16, NAME_SIZE = 64 };
+constexpr int SOURCES_MAX = 8;
+constexpr int IN_FLIGHT_MAX = 16;
+constexpr int NAME_SIZE = 64;
 
-#define RELAY_DEADLINE (2 * ATL_SECOND)
+constexpr atl_ns RELAY_DEADLINE = 2 * ATL_SECOND;
 
 struct source { /* an agent of this node */
     char name[32];

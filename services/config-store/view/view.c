@@ -19,7 +19,7 @@
 #include "pure/config/files.h"
 #include "view/status_relay.h"
 
-#define TICK (2 * ATL_SECOND)
+constexpr atl_ns TICK = 2 * ATL_SECOND;
 
 struct config_view {
     const struct config_view_observer *observer;

@@ -12,7 +12,7 @@
 #include "view/view.h"
 #include "workers.atl.h"
 
-enum { WORKERS_MAX = 4 };
+constexpr int WORKERS_MAX = 4;
 
 struct config_workers {
     struct atl_forwarder *forwarders[WORKERS_MAX];

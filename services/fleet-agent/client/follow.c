@@ -3,7 +3,7 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-enum { PATIENCE_S = 60 };
+constexpr int PATIENCE_S = 60;
 
 struct follower {
     struct atl_oneshot *call;

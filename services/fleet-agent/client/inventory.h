@@ -6,7 +6,7 @@
 #include "client/api.h"
 #include "pure/base/map.h"
 
-enum { FLEET_SEAT_FILES = 64 };
+constexpr int FLEET_SEAT_FILES = 64;
 
 struct fleet_inventory {
     struct atl_oneshot *call;

@@ -1,7 +1,7 @@
 /* The functions that the steps of all kinds share; see kind.h. */
 #include "client/kind.h"
 
-enum { CONFLICTS_MAX = 20 };
+constexpr int CONFLICTS_MAX = 20;
 
 static enum atl_code read_own_record(const struct fleet_job *job, struct fleet_member *member,
                                      struct atl_error *err)

@@ -3,7 +3,7 @@
 #include "client/inventory.h"
 #include "pure/base/text.h"
 
-enum { MEBIBYTE = 1 << 20 };
+constexpr int MEBIBYTE = 1 << 20;
 
 /* Returns MiB, or 0 if an image decides. */
 static int64_t memory_of_member(const struct fleet_inventory *inventory, const struct fleet *fleet)

@@ -13,15 +13,13 @@
 #define FLEET_FILE   "fleets.cfg"
 #define FLEET_FOLDER ".state/fleet/"
 
-enum {
-    FLEET_FAILURES_MAX = 3,
-    FLEET_JOBS_MAX = 16,       /* of a fleet that build members; as many remove members */
-    FLEET_CHANGES_MAX = 90,    /* records in one pass, which is one transaction */
-    FLEET_FIRST_BASE = 9000,   /* the numbers from here on are for the fleet's own templates */
-    FLEET_REQUEST_LIFE_S = 60, /* a request whose answer was lost has no effect after this */
-    FLEET_RETRY_S = 10,
-    FLEET_END_OF_USE_S = 20, /* longer than a restart */
-};
+constexpr int FLEET_FAILURES_MAX = 3;
+constexpr int FLEET_JOBS_MAX = 16;       /* of a fleet that build members; as many remove members */
+constexpr int FLEET_CHANGES_MAX = 90;    /* records in one pass, which is one transaction */
+constexpr int FLEET_FIRST_BASE = 9000;   /* the numbers from here on are for the fleet's own templates */
+constexpr int FLEET_REQUEST_LIFE_S = 60; /* a request whose answer was lost has no effect after this */
+constexpr int FLEET_RETRY_S = 10;
+constexpr int FLEET_END_OF_USE_S = 20; /* longer than a restart */
 
 /* Records store the numbers of these three enums. */
 enum fleet_phase { FLEET_PREPARING, FLEET_READY, FLEET_FAILED, FLEET_REMOVING };

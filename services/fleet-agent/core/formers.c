@@ -4,7 +4,7 @@
 #include "core/fleet.h"
 #include "pure/base/text.h"
 
-enum { SWEEP_PERIOD_S = 3600 };
+constexpr int SWEEP_PERIOD_S = 3600;
 
 int64_t fleet_keep_backups_s(const Atoll__Fleet__V1__Fleet *settings)
 {

@@ -6,7 +6,7 @@
 #include "pure/base/text.h"
 #include "pure/codec/guest_identity.h"
 
-enum { NUMBER_END = 10000 };
+constexpr int NUMBER_END = 10000;
 
 /* Two writers that add a member at once take the same number, so one of them fails. */
 static uint32_t find_free_number(const struct fleet *fleet, bool is_base)

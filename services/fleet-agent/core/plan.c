@@ -6,10 +6,8 @@
 #include "core/fleet.h"
 #include "pure/base/text.h"
 
-enum {
-    SPARE_RESTART_S = 180, /* a node that shuts down stops its guests first */
-    RESERVATION_S = 600,
-};
+constexpr int SPARE_RESTART_S = 180; /* a node that shuts down stops its guests first */
+constexpr int RESERVATION_S = 600;
 
 /* Returns false if the pass has no room for another changed record. */
 static bool touch(struct fleet *fleet, struct fleet_member *member)

@@ -4,12 +4,10 @@
 #include "core/fleet.h"
 #include "pure/base/text.h"
 
-enum {
-    UPDATE_HEALTHY_S = 60,
-    READY_LIMIT_S = 1800,
-    STOP_LIMIT_S = 10, /* longer than the restart of a container */
-    SOCKET_LINE_MAX = 128,
-};
+constexpr int UPDATE_HEALTHY_S = 60;
+constexpr int READY_LIMIT_S = 1800;
+constexpr int STOP_LIMIT_S = 10; /* longer than the restart of a container */
+constexpr int SOCKET_LINE_MAX = 128;
 
 /* A user who waits for a desktop does not wait for the default. */
 uint32_t fleet_healthy_time_s(const Atoll__Fleet__V1__Policy *policy, const Atoll__Fleet__V1__Record *record)

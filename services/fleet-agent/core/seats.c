@@ -6,7 +6,7 @@
 #include "pure/codec/guest_identity.h"
 #include "pure/formats/ip.h"
 
-enum { BOOT_S = 120 };
+constexpr int BOOT_S = 120;
 
 bool fleet_keeps_in_bin(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record)
 {

@@ -2,7 +2,7 @@
 #include "core/fleet.h"
 #include "pure/base/text.h"
 
-enum { FLEETS_MAX = 200 };
+constexpr int FLEETS_MAX = 200;
 
 bool fleet_is_pool(const Atoll__Fleet__V1__Fleet *settings)
 {

@@ -3,9 +3,12 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-#define AGENT_PATIENCE (2 * ATL_MINUTE)
+constexpr atl_ns AGENT_PATIENCE = 2 * ATL_MINUTE;
 
-enum { OUTPUT_MAX = 256 * 1024, LAST_LINES_MAX = 320, LOG_LINES_MAX = 12, LOG_LINE_MAX = 1000 };
+constexpr int OUTPUT_MAX = 256 * 1024;
+constexpr int LAST_LINES_MAX = 320;
+constexpr int LOG_LINES_MAX = 12;
+constexpr int LOG_LINE_MAX = 1000;
 
 static void write_script(const struct fleet_kube *kube, const struct fleet_kube_step *step,
                          struct atl_buf *script)

@@ -4,7 +4,9 @@
 #include "pure/base/text.h"
 #include "pure/codec/pack.h"
 
-enum { DAY_S = 86400, REPLACE_AFTER_MINUTES = 10, REFRESH_TRIES = 3 };
+constexpr int DAY_S = 86400;
+constexpr int REPLACE_AFTER_MINUTES = 10;
+constexpr int REFRESH_TRIES = 3;
 
 static void count_nodes(struct fleet_kube *kube)
 {

@@ -4,7 +4,8 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-enum { KEYS_MAX = 24 * 1024, AGENT_LIMIT_S = 1800 };
+constexpr int KEYS_MAX = 24 * 1024;
+constexpr int AGENT_LIMIT_S = 1800;
 
 struct node_job {
     struct fleet_kube kube;

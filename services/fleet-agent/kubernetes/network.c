@@ -9,7 +9,7 @@
 #define DEFAULT_NETWORK "kube"
 #define DEFAULT_SUBNET  "10.243.0.0/22"
 
-enum { PROPOSALS = 32 };
+constexpr int PROPOSALS = 32;
 
 struct subnet {
     const char *cidr;

@@ -5,7 +5,11 @@
 #include "pure/base/text.h"
 #include "pure/codec/preview.h"
 
-enum { CORES = 2, MEMORY_MIB = 4096, DISK_GIB = 32, WORKERS = 2, GROUPS_MAX = 20 };
+constexpr int CORES = 2;
+constexpr int MEMORY_MIB = 4096;
+constexpr int DISK_GIB = 32;
+constexpr int WORKERS = 2;
+constexpr int GROUPS_MAX = 20;
 
 static enum atl_code check_control_count(const struct fleet_kube *kube, uint32_t count, struct atl_error *err)
 {

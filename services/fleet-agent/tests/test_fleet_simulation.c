@@ -13,16 +13,14 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum {
-    NODES = 3,
-    USERS = 5,
-    IDS = 64,
-    SLOTS = 40,
-    BASE_SLOT = 24,
-    TICK_S = 5,
-    STORM_TICKS = 90,
-    CALM_TICKS = 400
-};
+constexpr int NODES = 3;
+constexpr int USERS = 5;
+constexpr int IDS = 64;
+constexpr int SLOTS = 40;
+constexpr int BASE_SLOT = 24;
+constexpr int TICK_S = 5;
+constexpr int STORM_TICKS = 90;
+constexpr int CALM_TICKS = 400;
 
 static const char *const node_names[NODES] = {"0", "1", "2"};
 static const char *const user_names[USERS] = {"ann", "ben", "cem", "dora", "eun"};

@@ -7,17 +7,15 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/placement.h"
 
-enum {
-    MOVES_PER_HOUR = 6,
-    ADVICE_MAX = 5,
-    HOUR_S = 3600,
-    COOLDOWN_S = 60,     /* pause between two moves, so that their effect can be measured */
-    STEADY_S = 30,       /* how long the imbalance must last before a move */
-    IMBALANCE_MIN = 150, /* excess of the fullest node over the average, in thousandths */
-    LESS_MIN = 50,       /* the target's new score must be this much below the source's old score */
-    COST_PER_GIB = 200,  /* cost of moving memory, in the unit of gain */
-    GIB_SHIFT = 30,
-};
+constexpr int MOVES_PER_HOUR = 6;
+constexpr int ADVICE_MAX = 5;
+constexpr int HOUR_S = 3600;
+constexpr int COOLDOWN_S = 60;     /* pause between two moves, so that their effect can be measured */
+constexpr int STEADY_S = 30;       /* how long the imbalance must last before a move */
+constexpr int IMBALANCE_MIN = 150; /* excess of the fullest node over the average, in thousandths */
+constexpr int LESS_MIN = 50;       /* the target's new score must be this much below the source's old score */
+constexpr int COST_PER_GIB = 200;  /* cost of moving memory, in the unit of gain */
+constexpr int GIB_SHIFT = 30;
 
 struct option {
     struct crm_guest *guest;

@@ -6,7 +6,7 @@
 #include "core/names.h"
 #include "ha/times.h"
 
-enum { CRM_NOWHERE = -1 };
+constexpr int CRM_NOWHERE = -1;
 
 enum crm_state {
     CRM_REQUEST_START,

@@ -6,7 +6,8 @@
 #include "pure/base/backoff.h"
 #include "pure/base/text.h"
 
-enum { LINES_MAX = 32, MESSAGE_MAX = 200 };
+constexpr int LINES_MAX = 32;
+constexpr int MESSAGE_MAX = 200;
 
 /* --- agent input and output --- */
 

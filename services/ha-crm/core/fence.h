@@ -56,7 +56,8 @@ struct crm_fence {
     struct crm_fence_revisions seen;
 };
 
-enum { CRM_FENCE_TRIES = 8, CRM_FENCE_PAUSE_MAX_S = 60 };
+constexpr int CRM_FENCE_TRIES = 8;
+constexpr int CRM_FENCE_PAUSE_MAX_S = 60;
 
 /*
  * Starts an attempt to power off the node, unless one is running or the pause after a failure has not ended.

@@ -221,7 +221,7 @@ static bool obey_rules(struct crm_round *round, struct crm_guest *guest)
 /* The guest keeps its failback node until it is there, or until its last try begins. */
 static void count_failback_try(Atoll__Ha__V1__ResourceRecord *record)
 {
-    enum { FAILBACK_TRIES = 3 };
+    constexpr int FAILBACK_TRIES = 3;
     for (size_t i = 0; i < record->n_missed; i++)
         if (crm_is(record->missed[i], record->failback_node))
             pb_ha_resource_record_set_missed_rounds(record, record->missed_rounds + 1);

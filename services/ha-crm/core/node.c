@@ -6,7 +6,7 @@
 #include "core/crm_internal.h"
 #include "pure/base/revision.h"
 
-enum { SILENT_TICKS = 30 }; /* ha-lrm writes its report every ten ticks at least */
+constexpr int SILENT_TICKS = 30; /* ha-lrm writes its report every ten ticks at least */
 
 /* --- requests --- */
 

@@ -8,12 +8,10 @@
 
 #include "pure/base/text.h"
 
-enum {
-    ALTERNATIVES_MAX = 8,
-    SCORE_MAX = 1000000,
-    MEMORY_HIGH = 900, /* in thousandths; above this, memory dominates the score */
-    GIB_SHIFT = 30,
-};
+constexpr int ALTERNATIVES_MAX = 8;
+constexpr int SCORE_MAX = 1000000;
+constexpr int MEMORY_HIGH = 900; /* in thousandths; above this, memory dominates the score */
+constexpr int GIB_SHIFT = 30;
 
 /* --- load --- */
 

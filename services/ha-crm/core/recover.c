@@ -6,7 +6,7 @@
  * Guests that fit into a takeover transaction along with the manager lock and the node's lock, heartbeat and
  * record. Each guest compares two files and changes two.
  */
-enum { TAKEOVER_GUESTS_MAX = 47 };
+constexpr int TAKEOVER_GUESTS_MAX = 47;
 
 static void mark_recovered(struct crm_round *round, struct crm_guest *guest)
 {

@@ -9,7 +9,9 @@
 #include "pure/base/backoff.h"
 #include "pure/base/text.h"
 
-enum { RETRY_S = 15, REFUSED_RETRY_S = 120, MOVE_RETRY_MAX_S = 600 };
+constexpr int RETRY_S = 15;
+constexpr int REFUSED_RETRY_S = 120;
+constexpr int MOVE_RETRY_MAX_S = 600;
 
 /* --- changes of a record --- */
 

@@ -13,10 +13,9 @@
 #include "pure/base/backoff.h"
 #include "pure/base/text.h"
 
-enum {
-    WAIT_MAX_S = 58,           /* about a minute, including the round and the start */
-    AFFINITY_PEERS_TRIES = 30, /* an affinity set tries all nodes again after this many failed starts */
-};
+constexpr int WAIT_MAX_S = 58; /* about a minute, including the round and the start */
+constexpr int AFFINITY_PEERS_TRIES =
+    30; /* an affinity set tries all nodes again after this many failed starts */
 
 static uint32_t or_one(bool given, uint32_t value)
 {

@@ -8,7 +8,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { PRIORITY_MAX = 1000 };
+constexpr int PRIORITY_MAX = 1000;
 
 struct check_op {
     const struct crm_rules_input *input;

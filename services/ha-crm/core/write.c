@@ -6,7 +6,8 @@
 #include "ha/paths.h"
 #include "ha/txn.h"
 
-enum { TXN_MAX = 100, BYTES_MAX = 700000 };
+constexpr int TXN_MAX = 100;
+constexpr int BYTES_MAX = 700000;
 
 /* Transactions that all compare the same files first. */
 struct batch {

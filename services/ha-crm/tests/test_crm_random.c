@@ -6,7 +6,11 @@
 #include "ha/times.h"
 #include "world.h"
 
-enum { VIEWS = 4000, NODES_MAX = 7, GUESTS_MAX = 30, RULES_MAX = 5, REQUESTS_MAX = 4 };
+constexpr int VIEWS = 4000;
+constexpr int NODES_MAX = 7;
+constexpr int GUESTS_MAX = 30;
+constexpr int RULES_MAX = 5;
+constexpr int REQUESTS_MAX = 4;
 
 static uint64_t current_seed; /* seed of the view */
 

@@ -4,7 +4,7 @@
 #include "ha/paths.h"
 #include "ha/times.h"
 
-enum { SETTLE_ROUNDS = 60 };
+constexpr int SETTLE_ROUNDS = 60;
 static const char guests[] = "nodes/";
 
 char *text(struct world *world, const char *value)

@@ -8,8 +8,8 @@
 #include "ha/txn.h"
 #include "pure/base/text.h"
 
-enum { REPORT_TICKS = 10 }; /* an unchanged report is rewritten this often, as a sign of life */
-enum { STARTS_MAX = 64 };   /* at a time */
+constexpr int REPORT_TICKS = 10; /* an unchanged report is rewritten this often, as a sign of life */
+constexpr int STARTS_MAX = 64;   /* at a time */
 
 /* The duties of a resource's node in each state. */
 struct duty {

@@ -8,7 +8,7 @@
 #include "ha/paths.h"
 #include "ha/txn.h"
 
-enum { DISARM_RETRY_MS = 10000 };
+constexpr int DISARM_RETRY_MS = 10000;
 
 bool lrm_text_is(const char *text, const char *word)
 {

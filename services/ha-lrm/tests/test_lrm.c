@@ -5,7 +5,9 @@
 #include "pure/codec/codec.h"
 
 static char here[] = "pve1", elsewhere[] = "pve2", boot[] = "now", earlier[] = "earlier";
-enum { NOW = 100000, RUN = 7, SERVICES = 8 };
+constexpr int NOW = 100000;
+constexpr int RUN = 7;
+constexpr int SERVICES = 8;
 
 /*
  * A situation is a list of words; times are in ms before now:

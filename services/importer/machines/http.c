@@ -7,14 +7,14 @@
 #include "machines/reader.h"
 #include "pure/base/backoff.h"
 
-#define CONNECT_TIMEOUT (8 * ATL_SECOND)
-#define REQUEST_TIMEOUT (10 * ATL_MINUTE)
-#define SILENCE         (15 * ATL_SECOND)
-#define PATIENT_SILENCE ATL_MINUTE
-#define FIRST_PAUSE     (250 * ATL_MS)
-#define LONGEST_PAUSE   (15 * ATL_SECOND)
-#define BUSY_WAIT       (40 * ATL_SECOND) /* a host shuts out an eager client for 30 s */
-#define PATIENT_WAIT    (5 * ATL_MINUTE)
+constexpr atl_ns CONNECT_TIMEOUT = 8 * ATL_SECOND;
+constexpr atl_ns REQUEST_TIMEOUT = 10 * ATL_MINUTE;
+constexpr atl_ns SILENCE = 15 * ATL_SECOND;
+constexpr atl_ns PATIENT_SILENCE = ATL_MINUTE;
+constexpr atl_ns FIRST_PAUSE = 250 * ATL_MS;
+constexpr atl_ns LONGEST_PAUSE = 15 * ATL_SECOND;
+constexpr atl_ns BUSY_WAIT = 40 * ATL_SECOND; /* a host shuts out an eager client for 30 s */
+constexpr atl_ns PATIENT_WAIT = 5 * ATL_MINUTE;
 
 /* --- one attempt --- */
 

@@ -19,7 +19,7 @@
 #include "pure/codec/codec.h"
 #include "pure/codec/pack.h"
 
-enum { JOB_MAX_BYTES = 1 << 20 };
+constexpr int JOB_MAX_BYTES = 1 << 20;
 
 void importer_reader_exit(struct importer_reader *reader, const struct atl_error *error)
 {

@@ -12,7 +12,9 @@
 #include "import/xml_read.h"
 #include "machines/reader.h"
 
-enum { PACKAGE_FD = 3, BLOCK_BYTES = 16384, ENTRIES_MAX = 4 * STORAGE_MEMBERS_MAX };
+constexpr int PACKAGE_FD = 3;
+constexpr int BLOCK_BYTES = 16384;
+constexpr int ENTRIES_MAX = 4 * STORAGE_MEMBERS_MAX;
 
 static enum atl_code read_machine(struct importer_reader *reader, uint64_t offset, uint64_t size,
                                   struct atl_error *err)

@@ -13,7 +13,11 @@
 #include "core/import/names.h"
 #include "machines/reader.h"
 
-enum { CONTROL_FD = 3, SOCKET_FD = 4, BLOCKS = 6, BLOCK_MIN = 256 << 10, BLOCK_MAX = 8 << 20 };
+constexpr int CONTROL_FD = 3;
+constexpr int SOCKET_FD = 4;
+constexpr int BLOCKS = 6;
+constexpr int BLOCK_MIN = 256 << 10;
+constexpr int BLOCK_MAX = 8 << 20;
 
 struct block {
     size_t disk;

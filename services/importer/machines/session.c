@@ -5,8 +5,8 @@
 #include "import/xml_read.h"
 #include "machines/reader.h"
 
-enum { PAGES_MAX = 500 };
-#define SESSION_AGE (500 * ATL_SECOND) /* reading files does not keep a session alive */
+constexpr int PAGES_MAX = 500;
+constexpr atl_ns SESSION_AGE = 500 * ATL_SECOND; /* reading files does not keep a session alive */
 
 static enum atl_code call(struct importer_reader *reader, const struct importer_soap_call *soap,
                           const struct atl_xml **ret_response, struct atl_error *err)

@@ -7,8 +7,8 @@
 #include "pure/base/text.h"
 #include "pve/worker.h"
 
-enum { RENEW_BEFORE_S = 120 };
-#define SILENCE_MAX (2 * ATL_MINUTE) /* of a cluster that runs a task */
+constexpr int RENEW_BEFORE_S = 120;
+constexpr atl_ns SILENCE_MAX = 2 * ATL_MINUTE; /* of a cluster that runs a task */
 
 /* --- the source --- */
 

@@ -7,7 +7,9 @@
 #include "io/fs.h"
 #include "pve/readers.h"
 
-enum { STEPS_MAX = 200000000, WRITE_VERSION = 18, WAL_VERSION = 2 };
+constexpr int STEPS_MAX = 200000000;
+constexpr int WRITE_VERSION = 18;
+constexpr int WAL_VERSION = 2;
 
 /*
  * Lists each file with its path. The root folder has the inode 0, which the row __version__ also has. A row

@@ -14,7 +14,8 @@
 #include "task/undone.h"
 #include "task/wait.h"
 
-enum { DEFAULT_TIMEOUT_S = 180, DEFAULT_LOCK_TIMEOUT_S = 600 };
+constexpr int DEFAULT_TIMEOUT_S = 180;
+constexpr int DEFAULT_LOCK_TIMEOUT_S = 600;
 
 struct move_op {
     struct importer_worker *worker;

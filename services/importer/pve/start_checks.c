@@ -3,7 +3,7 @@
 #include "pve/worker.h"
 
 /* The import's lock must be renewed between the calls, and QEMU may need a second for each VM. */
-enum { GUESTS_AT_ONCE = 8 };
+constexpr int GUESTS_AT_ONCE = 8;
 
 /* The guests belong to one node. */
 static enum atl_code check_batch(struct importer_worker *worker, struct importer_import *import,

@@ -12,7 +12,8 @@
 #include "pve/readers.h"
 #include "pve/worker.h"
 
-enum { CHECKED_BYTES = 128 << 10, ANSWER_BYTES_MAX = 64 << 20 };
+constexpr int CHECKED_BYTES = 128 << 10;
+constexpr int ANSWER_BYTES_MAX = 64 << 20;
 
 /* --- the source --- */
 

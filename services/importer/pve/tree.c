@@ -7,8 +7,11 @@
  * BATCH_FILES leaves room, because config-store adds an operation for the rules or the replicas of each
  * guest.
  */
-enum { BATCH_FILES = 48, BATCH_BYTES = 256 << 10, LISTINGS_MAX = 10, LOCK_TTL_MS = 60000 };
-#define PATIENCE (30 * ATL_SECOND)
+constexpr int BATCH_FILES = 48;
+constexpr int BATCH_BYTES = 256 << 10;
+constexpr int LISTINGS_MAX = 10;
+constexpr int LOCK_TTL_MS = 60000;
+constexpr atl_ns PATIENCE = 30 * ATL_SECOND;
 
 enum atl_code importer_worker_lock(struct importer_worker *worker, struct atl_error *err)
 {

@@ -6,7 +6,8 @@
 #include "pure/base/text.h"
 #include "pve/readers.h"
 
-enum { BLOCK_BYTES = 64 << 10, HEADERS_MAX = 2 * IMPORTER_SOURCE_FILES_MAX };
+constexpr int BLOCK_BYTES = 64 << 10;
+constexpr int HEADERS_MAX = 2 * IMPORTER_SOURCE_FILES_MAX;
 
 static enum atl_code fail_archive(struct archive *archive, struct atl_error *err)
 {

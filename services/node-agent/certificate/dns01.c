@@ -8,9 +8,12 @@
 #include "io/search_path.h"
 #include "pure/formats/lines.h"
 
-#define TIMEOUT (2 * ATL_MINUTE)
+constexpr atl_ns TIMEOUT = 2 * ATL_MINUTE;
 
-enum { OUTPUT_MAX_BYTES = 65536, SECRET_MIN_LENGTH = 6, CAUSE_LINES = 3, CAUSE_MAX_BYTES = 300 };
+constexpr int OUTPUT_MAX_BYTES = 65536;
+constexpr int SECRET_MIN_LENGTH = 6;
+constexpr int CAUSE_LINES = 3;
+constexpr int CAUSE_MAX_BYTES = 300;
 
 /*
  * The arguments are the script, the library or "", the stem of the scratch files, the function, the record

@@ -14,7 +14,8 @@
 #define PENDING "next-certificate.pem"
 #define ORIGINS "certificate-origins" /* lines of fingerprint and origin, the newest first */
 
-enum { PEM_MAX_BYTES = 1 << 17, ORIGIN_LINE_MAX = 128 };
+constexpr int PEM_MAX_BYTES = 1 << 17;
+constexpr int ORIGIN_LINE_MAX = 128;
 
 enum atl_code node_lock_certificates(struct atl_oneshot *call, int *ret_fd, struct atl_error *err)
 {

@@ -8,7 +8,8 @@
 #include "io/fs.h"
 #include "io/process.h"
 
-enum { PORT = 80, BACKLOG = 64 };
+constexpr int PORT = 80;
+constexpr int BACKLOG = 64;
 
 /* Returns the socket, or -1. */
 static int listen_at(const void *address, socklen_t size)

@@ -12,7 +12,8 @@
 #include "system/system.h"
 #include "task/wait.h"
 
-enum { DEFAULT_DELAY_S = 30, RETRY_PERIOD_S = 6 * 3600 };
+constexpr int DEFAULT_DELAY_S = 30;
+constexpr int RETRY_PERIOD_S = 6 * 3600;
 
 struct order {
     struct node_acme acme;

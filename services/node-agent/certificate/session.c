@@ -7,7 +7,9 @@
 #include "pure/formats/json_read.h"
 #include "task/wait.h"
 
-enum { NONCE_TRIES = 10, HTTP_ERRORS = 300, RETRY_MAX_S = 30 };
+constexpr int NONCE_TRIES = 10;
+constexpr int HTTP_ERRORS = 300;
+constexpr int RETRY_MAX_S = 30;
 
 char *node_json_text(struct atl_oneshot *call, const char *json, const char *key)
 {

@@ -12,7 +12,10 @@
 #include "pure/formats/ip.h"
 #include "tls/cert.h"
 
-enum { DAY_S = 86400, AUTHORITY_DAYS = 3650, CERTIFICATE_DAYS = 730, SECURITY_BITS_MIN = 112 };
+constexpr int DAY_S = 86400;
+constexpr int AUTHORITY_DAYS = 3650;
+constexpr int CERTIFICATE_DAYS = 730;
+constexpr int SECURITY_BITS_MIN = 112;
 
 static void free_bio(BIO **bio)
 {

@@ -18,7 +18,7 @@ struct node_domain {
     const char *plugin;
     const char *alias; /* or NULL */
 };
-enum { NODE_DOMAINS_MAX = 100 };
+constexpr int NODE_DOMAINS_MAX = 100;
 
 /* Lists the names of a node's certificate in lower case. Errors: ATL_E_STATE none, too many, or one twice. */
 ATL_MUST_CHECK enum atl_code node_list_domains(const Atoll__Node__V1__NodeConfig *config,

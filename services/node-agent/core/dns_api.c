@@ -17,7 +17,7 @@
 #include "pure/codec/json_write.h"
 #include "pure/formats/lines.h"
 
-enum { INFO_MAX_BYTES = 8192 };
+constexpr int INFO_MAX_BYTES = 8192;
 
 static const char variable_letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
 

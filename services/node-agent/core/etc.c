@@ -13,7 +13,9 @@
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-enum { MAC_BYTES = 6, MAC_LENGTH = 17, ADDRESSES_MAX = 4096 };
+constexpr int MAC_BYTES = 6;
+constexpr int MAC_LENGTH = 17;
+constexpr int ADDRESSES_MAX = 4096;
 
 /* How well a file resolves the node's name. */
 enum reach { REACH_NONE, REACH_LOOPBACK, REACH_NETWORK };

@@ -19,7 +19,7 @@ ATL_MUST_CHECK enum atl_code node_check_hosts(const char *text, const char *old_
 char *node_edit_resolver(const char *old_text, const char *search, const char *servers,
                          struct atl_arena *arena);
 
-enum { NODE_WAKE_BYTES = 102 };
+constexpr int NODE_WAKE_BYTES = 102;
 /* Builds a wake-on-LAN packet. Returns false if `mac` is not a MAC address. */
 bool node_build_wake_packet(const char *mac, uint8_t ret_packet[NODE_WAKE_BYTES]);
 

@@ -10,7 +10,10 @@
 #include "pure/formats/base64.h"
 #include "pure/formats/utf8.h"
 
-enum { WORD_MAX_BYTES = 39, PLAIN_MAX_BYTES = 900, BODY_COLUMNS = 72, ADDRESS_MAX = 254 };
+constexpr int WORD_MAX_BYTES = 39;
+constexpr int PLAIN_MAX_BYTES = 900;
+constexpr int BODY_COLUMNS = 72;
+constexpr int ADDRESS_MAX = 254;
 
 bool node_is_mail_address(const char *text)
 {

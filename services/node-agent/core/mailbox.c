@@ -11,7 +11,9 @@
 #include "pure/formats/base64.h"
 #include "pure/formats/lines.h"
 
-enum { HEADER_MAX_BYTES = 4096, BOUNDARY_MAX_BYTES = 70, DEPTH_MAX = 4 };
+constexpr int HEADER_MAX_BYTES = 4096;
+constexpr int BOUNDARY_MAX_BYTES = 70;
+constexpr int DEPTH_MAX = 4;
 
 /* --- headers --- */
 

@@ -8,7 +8,7 @@
 #define NODE_SYSTEM_MAIL "system-mail"   /* the type of the notifications */
 #define NODE_MAIL_DOMAIN "atoll.invalid" /* in the Message-ID of Atoll's own mails */
 
-enum { NODE_MAILS_MAX = 4096 };
+constexpr int NODE_MAILS_MAX = 4096;
 
 struct node_letter {
     const char *mark; /* names the mail, and stays when a mail reader rewrites the mailbox */

@@ -14,15 +14,13 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum {
-    DAY_S = 86400,
-    WEEK_DAYS = 7,
-    THURSDAY = 3,
-    MATCH_STEPS_MAX = 100000,
-    PAUSE_MIN_S = 60,
-    PAUSE_MAX_S = 3600,
-    GIVE_UP_S = 5 * DAY_S
-};
+constexpr int DAY_S = 86400;
+constexpr int WEEK_DAYS = 7;
+constexpr int THURSDAY = 3;
+constexpr int MATCH_STEPS_MAX = 100000;
+constexpr int PAUSE_MIN_S = 60;
+constexpr int PAUSE_MAX_S = 3600;
+constexpr int GIVE_UP_S = 5 * DAY_S;
 
 enum outcome { INVALID, NO, YES };
 

@@ -5,7 +5,7 @@
 #include "pure/base/text.h"
 #include "pure/base/upid.h"
 
-enum { STORE_HOUR_S = 3600 };
+constexpr int STORE_HOUR_S = 3600;
 
 struct store_job {
     const char *type; /* the variant of its warnings */

@@ -13,7 +13,7 @@
 #include "pure/formats/url.h"
 #include "pure/formats/utf8.h"
 
-enum { OUTPUT_MAX_BYTES = 1 << 20 };
+constexpr int OUTPUT_MAX_BYTES = 1 << 20;
 
 const char *const node_field_names[] = {"type", "hostname", "job-id", "alert", NULL};
 

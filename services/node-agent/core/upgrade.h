@@ -7,7 +7,7 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { NODE_RESTART_MAX_S = 1200 };
+constexpr int NODE_RESTART_MAX_S = 1200;
 
 /* Returns the node whose turn it is, or NULL if the run has ended or stopped. */
 Atoll__Node__V1__UpgradeNode *node_find_turn(const Atoll__Node__V1__UpgradeRun *run);

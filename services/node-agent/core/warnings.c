@@ -12,8 +12,12 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { HOUR_S = 3600, DAY_S = 86400, WEEK_S = 7 * DAY_S, TREND_MIN_S = 3 * DAY_S, HOLD_S = 600 };
-enum { NAMES_SHOWN = 10 };
+constexpr int HOUR_S = 3600;
+constexpr int DAY_S = 86400;
+constexpr int WEEK_S = 7 * DAY_S;
+constexpr int TREND_MIN_S = 3 * DAY_S;
+constexpr int HOLD_S = 600;
+constexpr int NAMES_SHOWN = 10;
 
 char *node_warning_id(const struct node_findings *findings, const char *kind, const char *subject)
 {

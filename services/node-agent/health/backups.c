@@ -6,7 +6,8 @@
 
 #define ARRIVALS "guest-arrivals" /* lines "ID TIME": when this node first saw the guest */
 
-enum { DAY_S = 86400, NAMED_MAX = 10 };
+constexpr int DAY_S = 86400;
+constexpr int NAMED_MAX = 10;
 
 static enum atl_code list_protected(struct atl_oneshot *call, int64_t since, struct atl_list *ids,
                                     struct atl_list *unread, struct atl_error *err)

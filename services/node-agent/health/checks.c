@@ -18,7 +18,9 @@
 #include "system/system.h"
 #include "tool/disk.h"
 
-enum { NODES_MAX = 256, ROUND_TRIP_MAX_MS = 200, CLOCK_TRIES = 3 };
+constexpr int NODES_MAX = 256;
+constexpr int ROUND_TRIP_MAX_MS = 200;
+constexpr int CLOCK_TRIES = 3;
 
 static enum atl_code run_smartctl(struct atl_oneshot *call, struct atl_tool tool, char **ret_report,
                                   struct atl_error *err)

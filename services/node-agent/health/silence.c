@@ -47,7 +47,10 @@ static enum atl_code ping_agents(struct atl_oneshot *call, struct node_checks *c
 /* Sends the first call of every client, which asks for the kinds of authentication. Any reaction counts. */
 static bool is_libvirtd_silent(void)
 {
-    enum { PROGRAM = 0x20008086, VERSION = 1, AUTH_LIST = 66, WORDS = 7 };
+    constexpr int PROGRAM = 0x20008086;
+    constexpr int VERSION = 1;
+    constexpr int AUTH_LIST = 66;
+    constexpr int WORDS = 7;
     static const uint32_t words[WORDS] = {4 * WORDS, PROGRAM, VERSION, AUTH_LIST};
     static const struct sockaddr_un address = {.sun_family = AF_UNIX,
                                                .sun_path = "/run/libvirt/libvirt-sock"};

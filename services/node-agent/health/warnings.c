@@ -8,7 +8,7 @@
 #include "notify/notify.h"
 #include "pure/config/warning_files.h"
 
-enum { THOROUGH_PERIOD_S = 3300 };
+constexpr int THOROUGH_PERIOD_S = 3300;
 
 static enum atl_code announce(struct atl_oneshot *call, const Atoll__Cluster__V1__Warning *warning,
                               struct atl_error *err)

@@ -14,7 +14,8 @@
 #include "notify/notify.h"
 #include "pure/base/array.h"
 
-enum { SENDERS_MAX = 16, LOOK_MS = 250 };
+constexpr int SENDERS_MAX = 16;
+constexpr int LOOK_MS = 250;
 
 /* The messages of one target. The lanes send at the same time, each in the order of the queue. */
 struct lane {

@@ -9,13 +9,11 @@
 #include "notify/notify.h"
 #include "pure/codec/pack.h"
 
-enum {
-    QUEUE_MAX = 1000,
-    HISTORY_MAX = 500,
-    FILE_MAX_BYTES = 1 << 20,
-    BODY_MAX_BYTES = 65536,
-    TITLE_MAX_BYTES = 2000
-};
+constexpr int QUEUE_MAX = 1000;
+constexpr int HISTORY_MAX = 500;
+constexpr int FILE_MAX_BYTES = 1 << 20;
+constexpr int BODY_MAX_BYTES = 65536;
+constexpr int TITLE_MAX_BYTES = 2000;
 
 bool node_is_waiting(const Atoll__Notification__V1__Delivery *delivery)
 {

@@ -12,7 +12,8 @@
 #include "notify/notify.h"
 #include "pure/base/text.h"
 
-enum { TAIL_BYTES = 8 << 20, NEW_MAILS_MAX = 50 };
+constexpr int TAIL_BYTES = 8 << 20;
+constexpr int NEW_MAILS_MAX = 50;
 
 /* Exim never delivers as root; without an alias, it uses the mailbox of the user mail. */
 static const char *const mailboxes[] = {"root", "mail"};

@@ -9,7 +9,10 @@
 #include "program/http.h"
 #include "pure/codec/json_write.h"
 
-enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
+constexpr int HTTP_ERRORS = 300;
+constexpr int PORT_PLAIN = 25;
+constexpr int PORT_STARTTLS = 587;
+constexpr int PORT_TLS = 465;
 
 /*
  * Lists the mail addresses of a target. root@pam without an address means the local user root, which only
@@ -49,7 +52,7 @@ static enum atl_code prepare_mail(struct atl_oneshot *call, const Atoll__Notific
                                   const Atoll__Notification__V1__Message *message, struct node_mail *mail,
                                   struct atl_error *err)
 {
-    enum { DATE_MAX = 40 };
+    constexpr int DATE_MAX = 40;
     struct tm parts;
     char *date = atl_arena_alloc(call->arena, DATE_MAX);
     if (gmtime_r(&(const time_t){message->time}, &parts) != NULL)

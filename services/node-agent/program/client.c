@@ -4,7 +4,7 @@
 #include "client/service.h"
 #include "task/wait.h"
 
-#define SILENCE_MAX (2 * ATL_MINUTE)
+constexpr atl_ns SILENCE_MAX = 2 * ATL_MINUTE;
 
 static enum atl_code call_without_task(const struct atl_client *client, const struct atl_rpc *rpc,
                                        const ProtobufCMessage *input, const ProtobufCMessage **ret_output,

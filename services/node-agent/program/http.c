@@ -8,7 +8,7 @@
 #include "pure/codec/pack.h"
 #include "pure/formats/lines.h"
 
-enum { RESULT_MAX_BYTES = 3 << 20 };
+constexpr int RESULT_MAX_BYTES = 3 << 20;
 
 static char *text_of(ProtobufCBinaryData bytes, struct atl_arena *arena)
 {

@@ -14,7 +14,8 @@
 #include "program/host.h"
 #include "pure/formats/digest.h"
 
-enum { FILE_MAX_BYTES = 4 << 20, OUTPUT_MAX_BYTES = 8 << 20 };
+constexpr int FILE_MAX_BYTES = 4 << 20;
+constexpr int OUTPUT_MAX_BYTES = 8 << 20;
 
 enum atl_code node_read_file(struct atl_oneshot *call, const char *path, char **ret_text,
                              struct atl_error *err)

@@ -4,7 +4,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "proof/proof.h"
 
-enum { EXAMINED_MAX = 3 }; /* a silent node costs four seconds */
+constexpr int EXAMINED_MAX = 3; /* a silent node costs four seconds */
 
 static void read_host(struct atl_oneshot *call, struct node_proof_host *host)
 {

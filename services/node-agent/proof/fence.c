@@ -7,9 +7,9 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-#define ARM_TIMEOUT      (2 * ATL_MINUTE)
-#define RECOVERY_TIMEOUT (5 * ATL_MINUTE)
-#define BOOT_TIMEOUT     (15 * ATL_MINUTE)
+constexpr atl_ns ARM_TIMEOUT = 2 * ATL_MINUTE;
+constexpr atl_ns RECOVERY_TIMEOUT = 5 * ATL_MINUTE;
+constexpr atl_ns BOOT_TIMEOUT = 15 * ATL_MINUTE;
 
 /* Returns the node on which high availability runs the guest, or NULL. */
 static const char *find_running(struct atl_oneshot *call, uint32_t vmid)

@@ -8,10 +8,10 @@
 #include "pure/base/text.h"
 #include "task/wait.h"
 
-#define POLL_PERIOD    (200 * ATL_MS)
-#define TASK_TIMEOUT   (20 * ATL_MINUTE) /* the disks are small, so this ends only a hang */
-#define BOOT_TIMEOUT   (5 * ATL_MINUTE)
-#define SCRIPT_TIMEOUT (3 * ATL_MINUTE)
+constexpr atl_ns POLL_PERIOD = 200 * ATL_MS;
+constexpr atl_ns TASK_TIMEOUT = 20 * ATL_MINUTE; /* the disks are small, so this ends only a hang */
+constexpr atl_ns BOOT_TIMEOUT = 5 * ATL_MINUTE;
+constexpr atl_ns SCRIPT_TIMEOUT = 3 * ATL_MINUTE;
 
 enum atl_code node_proof_await_task(struct atl_oneshot *call, const char *upid, struct atl_error *err)
 {

@@ -18,7 +18,7 @@
 #include "task/wait.h"
 
 /* A request of a killed test may still create its guest. */
-enum { LATE_REQUEST_S = 50 };
+constexpr int LATE_REQUEST_S = 50;
 
 static enum atl_code find_guest(struct atl_oneshot *call, struct atl_guest_ref *guest, struct atl_file *file,
                                 struct atl_error *err)

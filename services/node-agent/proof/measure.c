@@ -16,15 +16,18 @@
 #include "pure/base/array.h"
 #include "tool/tool.h"
 
-#define SCRIPT_TIMEOUT (2 * ATL_MINUTE)
-#define SAMPLING_TIME  (5 * ATL_SECOND)
+constexpr atl_ns SCRIPT_TIMEOUT = 2 * ATL_MINUTE;
+constexpr atl_ns SAMPLING_TIME = 5 * ATL_SECOND;
 /* The last port of the bus. The firewall lets the nodes reach it, and a refusal times a round trip as well.
  */
 #define LINK_PORT "8115"
 
-enum { FLUSHES = 300, ENTRY_BYTES = 2300, ROUND_TRIPS = 21 };
+constexpr int FLUSHES = 300;
+constexpr int ENTRY_BYTES = 2300;
+constexpr int ROUND_TRIPS = 21;
 /* The plan of a test waits three seconds for a node that probes a silent one. */
-enum { ANSWER_MS = 600, SILENCES_MAX = 3 };
+constexpr int ANSWER_MS = 600;
+constexpr int SILENCES_MAX = 3;
 
 /* The script gets a file in memory as its descriptor 3, and the device to overwrite as $1. */
 static enum atl_code run_script(struct atl_oneshot *call, enum node_proof_script script,

@@ -17,7 +17,7 @@
 #include "tool/iproute.h"
 #include "tool/lxc.h"
 
-#define TOOL_TIMEOUT (150 * ATL_SECOND)
+constexpr atl_ns TOOL_TIMEOUT = 150 * ATL_SECOND;
 
 /* The package puts the images below /usr/lib, and a build has them beside its folder. */
 const char *node_proof_find_images(struct atl_oneshot *call)

@@ -11,7 +11,12 @@
 #include "io/wait.h"
 #include "proof/proof.h"
 
-enum { PACKET_MAX = 65535, ECHO_BYTES = 8, IPV4_BYTES = 20, IPV6_BYTES = 40, ATTEMPTS = 3, POLL_MS = 100 };
+constexpr int PACKET_MAX = 65535;
+constexpr int ECHO_BYTES = 8;
+constexpr int IPV4_BYTES = 20;
+constexpr int IPV6_BYTES = 40;
+constexpr int ATTEMPTS = 3;
+constexpr int POLL_MS = 100;
 
 struct ping {
     int fd; /* it is connected, so it receives only from the other node */

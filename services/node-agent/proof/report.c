@@ -4,7 +4,7 @@
 #include "atoll/cluster/v1/proof.msg.h"
 #include "proof/proof.h"
 
-enum { DETAIL_MAX = 300 }; /* the whole result is one file of the tree */
+constexpr int DETAIL_MAX = 300; /* the whole result is one file of the tree */
 
 Atoll__Cluster__V1__ProofCheck *node_proof_check(const struct node_proof *proof, const char *name)
 {

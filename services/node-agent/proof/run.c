@@ -15,7 +15,9 @@
 
 /* High ids have no permissions, pools or jobs that were prepared for another guest. Test restores use the
  * next million. */
-enum { VMID_FIRST = 998000000, VMID_PAIRS = 400000, ATTEMPTS_MAX = 8 };
+constexpr int VMID_FIRST = 998000000;
+constexpr int VMID_PAIRS = 400000;
+constexpr int ATTEMPTS_MAX = 8;
 
 struct run {
     struct node_proof proof;

@@ -6,7 +6,7 @@
 #include "proof/proof.h"
 #include "task/wait.h"
 
-#define FIREWALL_TIMEOUT (30 * ATL_SECOND)
+constexpr atl_ns FIREWALL_TIMEOUT = 30 * ATL_SECOND;
 
 static enum atl_code measure(struct node_proof *proof, const char *what, const char **ret_text,
                              struct atl_error *err)

@@ -12,7 +12,7 @@
 #include "pure/formats/lines.h"
 #include "system/system.h"
 
-enum { WAKE_PORT = 9 };
+constexpr int WAKE_PORT = 9;
 
 static const struct atl_message *const table = &atl_msg_node_v1_NodeConfig;
 

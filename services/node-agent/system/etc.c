@@ -14,7 +14,7 @@
 #define HOSTS_FILE      "/etc/hosts"
 #define RESOLVER        "/etc/resolv.conf"
 #define RESOLVED_FOLDER "/etc/systemd/resolved.conf.d"
-#define LOCK_TIMEOUT    (10 * ATL_SECOND)
+constexpr atl_ns LOCK_TIMEOUT = 10 * ATL_SECOND;
 
 static enum atl_code get_hosts(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *,
                                struct atl_error *err)

@@ -10,9 +10,12 @@
 #include "pure/formats/lines.h"
 
 #define JOURNAL_AT_EXIT ATL_CLEANUP(sd_journal_closep)
-#define SCAN_TIMEOUT    (15 * ATL_SECOND)
+constexpr atl_ns SCAN_TIMEOUT = 15 * ATL_SECOND;
 
-enum { LINES_MAX = 5000, LINE_MAX_BYTES = 2048, MICROSECONDS = 1000000, SYSLOG_DEFAULT_LINES = 50 };
+constexpr int LINES_MAX = 5000;
+constexpr int LINE_MAX_BYTES = 2048;
+constexpr int MICROSECONDS = 1000000;
+constexpr int SYSLOG_DEFAULT_LINES = 50;
 
 static int add_match(sd_journal *journal, const char *field, const char *value)
 {

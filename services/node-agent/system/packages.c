@@ -15,7 +15,7 @@
 #include "task/wait.h"
 #include "tool/apt.h"
 
-enum { DAY_S = 86400 };
+constexpr int DAY_S = 86400;
 
 enum atl_code node_list_updates(struct atl_oneshot *call, Atoll__Node__V1__PackageList **ret_list,
                                 struct atl_error *err)

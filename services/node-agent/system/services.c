@@ -7,7 +7,7 @@
 #include "system/system.h"
 #include "task/wait.h"
 
-#define JOB_TIMEOUT (10 * ATL_MINUTE)
+constexpr atl_ns JOB_TIMEOUT = 10 * ATL_MINUTE;
 
 /* Returns the unit's folder if runit supervises it, as on a node of the quickstart. Otherwise NULL. */
 static const char *find_runit_folder(struct atl_oneshot *call, const char *unit)

@@ -14,7 +14,8 @@
 #include "core/stores.h"
 #include "core/warnings.h"
 
-enum { NOW = 1800000000, DAY_S = 86400 };
+constexpr int NOW = 1800000000;
+constexpr int DAY_S = 86400;
 
 static struct atl_arena arena;
 

@@ -7,8 +7,9 @@
 #include "pure/base/text.h"
 #include "rest/peer.h"
 
-#define ATTEMPT_TIME (20 * ATL_SECOND)
-enum { REQUEST_SECONDS = 5, DEFAULT_TTL = 3600 };
+constexpr atl_ns ATTEMPT_TIME = 20 * ATL_SECOND;
+constexpr int REQUEST_SECONDS = 5;
+constexpr int DEFAULT_TTL = 3600;
 enum role { IPAM, DNS, REVERSE_DNS, ROLES };
 
 struct server {

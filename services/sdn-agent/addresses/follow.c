@@ -12,12 +12,12 @@
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
-#define CHANGE_DELAY   (5 * ATL_MS)
-#define WRITE_TIMEOUT  (10 * ATL_SECOND)
-#define HOLD_PERIOD    (2 * ATL_SECOND)
-#define WRITE_PAUSE    ATL_SECOND
-#define CONFLICT_PAUSE (20 * ATL_MS)
-enum { FAULTS_LOGGED = 20 };
+constexpr atl_ns CHANGE_DELAY = 5 * ATL_MS;
+constexpr atl_ns WRITE_TIMEOUT = 10 * ATL_SECOND;
+constexpr atl_ns HOLD_PERIOD = 2 * ATL_SECOND;
+constexpr atl_ns WRITE_PAUSE = ATL_SECOND;
+constexpr atl_ns CONFLICT_PAUSE = 20 * ATL_MS;
+constexpr int FAULTS_LOGGED = 20;
 
 /* A copy of what an interface lacks. */
 struct sdn_address_wait {

@@ -7,10 +7,11 @@
 #include "pure/base/backoff.h"
 #include "pure/base/fnv.h"
 
-#define FIRST_RETRY   ATL_SECOND
-#define LONGEST_RETRY (64 * ATL_SECOND)
-#define FOREIGN_TIME  (60 * ATL_SECOND)
-enum { THREADS = 4, FOREIGN_MAX = 1 << 17 };
+constexpr atl_ns FIRST_RETRY = ATL_SECOND;
+constexpr atl_ns LONGEST_RETRY = 64 * ATL_SECOND;
+constexpr atl_ns FOREIGN_TIME = 60 * ATL_SECOND;
+constexpr int THREADS = 4;
+constexpr int FOREIGN_MAX = 1 << 17;
 
 struct sdn_address_job *sdn_address_job_find(const struct sdn_addresses *addresses, const char *path)
 {

@@ -9,9 +9,10 @@
 #include "core/addresses/users.h"
 #include "zones/state.h"
 
-#define CONFIRM_WAIT   (8 * ATL_SECOND)
-#define RELEASE_WAIT   (500 * ATL_MS) /* the node of a stopped guest frees its former address sooner */
-#define CONFIRM_PERIOD (20 * ATL_MS)
+constexpr atl_ns CONFIRM_WAIT = 8 * ATL_SECOND;
+constexpr atl_ns RELEASE_WAIT =
+    500 * ATL_MS; /* the node of a stopped guest frees its former address sooner */
+constexpr atl_ns CONFIRM_PERIOD = 20 * ATL_MS;
 
 /* --- the list --- */
 

@@ -8,7 +8,7 @@
 #include "io/log.h"
 #include "pure/base/fnv.h"
 
-enum { FILE_BYTES_MAX = 64 << 20 };
+constexpr int FILE_BYTES_MAX = 64 << 20;
 
 struct round {
     struct sdn *sdn;

@@ -16,8 +16,9 @@
 #include "io/wait.h"
 #include "pure/codec/pack.h"
 
-enum { SOCKET_TIMEOUT_S = 5, LINE_MAX_BYTES = 2048 };
-#define LOCK_TIMEOUT (30 * ATL_SECOND)
+constexpr int SOCKET_TIMEOUT_S = 5;
+constexpr int LINE_MAX_BYTES = 2048;
+constexpr atl_ns LOCK_TIMEOUT = 30 * ATL_SECOND;
 
 /* A frame that was sent in part would confuse the caller, so a failure ends all replies. */
 static void send_reply(struct sdn_call *call, const Atoll__Network__V1__RootReply *reply)

@@ -10,8 +10,9 @@
 #include "atoll/network/v1/root.atl.h"
 #include "io/fs.h"
 
-enum { CONNECT_ATTEMPTS = 40, READ_BYTES = 16 << 10 };
-#define CONNECT_PAUSE (50 * ATL_MS) /* the attempts cover a restart of the program */
+constexpr int CONNECT_ATTEMPTS = 40;
+constexpr int READ_BYTES = 16 << 10;
+constexpr atl_ns CONNECT_PAUSE = 50 * ATL_MS; /* the attempts cover a restart of the program */
 
 struct sdn_apply_op {
     struct atl_loop *loop;

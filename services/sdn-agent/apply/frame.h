@@ -8,7 +8,8 @@
 #include "pure/base/buf.h"
 #include "pure/codec/codec.h"
 
-enum { SDN_FRAME_HEADER = 4, SDN_FRAME_MAX = 8 << 20 };
+constexpr int SDN_FRAME_HEADER = 4;
+constexpr int SDN_FRAME_MAX = 8 << 20;
 
 void sdn_frame_add(struct atl_buf *out, const ProtobufCMessage *message);
 

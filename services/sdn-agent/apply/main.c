@@ -18,8 +18,10 @@
 #include "io/process.h"
 #include "service/service.h"
 
-enum { CALLS_MAX = 64, BACKLOG = 512, CONNECTION_FD = 3 };
-#define RECOVERY_PERIOD (2 * ATL_SECOND)
+constexpr int CALLS_MAX = 64;
+constexpr int BACKLOG = 512;
+constexpr int CONNECTION_FD = 3;
+constexpr atl_ns RECOVERY_PERIOD = 2 * ATL_SECOND;
 
 /* The arguments of the process that serves a call, or rolls a change back. */
 enum { ARG_MODE = 1, ARG_NODE, ARG_RUN_DIR, ARG_STATE_DIR, ARG_INTERFACES, ARG_COUNT };

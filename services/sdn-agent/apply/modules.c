@@ -6,7 +6,7 @@
 #include "atoll/network/v1/root.pb-c.h"
 #include "tool/module.h"
 
-#define MODPROBE_TIMEOUT (20 * ATL_SECOND)
+constexpr atl_ns MODPROBE_TIMEOUT = 20 * ATL_SECOND;
 
 enum atl_code sdn_verb_load_modules(struct sdn_call *call, const ProtobufCMessage *input,
                                     struct atl_error *err)

@@ -13,13 +13,15 @@
 #include "io/process.h"
 #include "tool/unit.h"
 
-#define CONFIG_PATH     "/etc/frr/frr.conf"
-#define DAEMONS_PATH    "/etc/frr/daemons"
-#define INIT_SCRIPT     "/usr/lib/frr/frrinit.sh"
-#define RELOAD_SCRIPT   "/usr/lib/frr/frr-reload.py"
-#define CONTROL_TIMEOUT (100 * ATL_SECOND)
-#define QUERY_TIMEOUT   (8 * ATL_SECOND)
-enum { FILE_MAX = 4 << 20, CAPTURE = 16384, ANSWER_MAX = 6 << 20 };
+#define CONFIG_PATH   "/etc/frr/frr.conf"
+#define DAEMONS_PATH  "/etc/frr/daemons"
+#define INIT_SCRIPT   "/usr/lib/frr/frrinit.sh"
+#define RELOAD_SCRIPT "/usr/lib/frr/frr-reload.py"
+constexpr atl_ns CONTROL_TIMEOUT = 100 * ATL_SECOND;
+constexpr atl_ns QUERY_TIMEOUT = 8 * ATL_SECOND;
+constexpr int FILE_MAX = 4 << 20;
+constexpr int CAPTURE = 16384;
+constexpr int ANSWER_MAX = 6 << 20;
 
 /* A missing file counts as empty. */
 static enum atl_code read_text(struct sdn_call *call, const char *path, const char **ret_text,

@@ -5,7 +5,7 @@
 #include "atoll/network/v1/root.pb-c.h"
 #include "core/ports/port.h"
 
-enum { WORDS_MAX = 32 };
+constexpr int WORDS_MAX = 32;
 
 static const char *format_trunks(const struct sdn_vlans *vlans, struct atl_arena *arena)
 {

@@ -8,7 +8,7 @@
 #include "pure/formats/lines.h"
 
 #define OUR_MARK "external_ids:atoll=zone"
-enum { WORDS_PER_PORT = 24 };
+constexpr int WORDS_PER_PORT = 24;
 
 static enum atl_code run_vsctl(struct sdn_call *call, const char *const *words, char **ret_output,
                                struct atl_error *err)

@@ -9,7 +9,9 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { STANZAS_MAX = 64, SOURCES_MAX = 64, MERGED_BYTES_MAX = 4096 };
+constexpr int STANZAS_MAX = 64;
+constexpr int SOURCES_MAX = 64;
+constexpr int MERGED_BYTES_MAX = 4096;
 
 struct reader {
     struct atl_arena *arena;

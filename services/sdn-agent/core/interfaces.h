@@ -13,12 +13,10 @@
 #include "pure/formats/ip.h"
 #include "pure/formats/warnings.h"
 
-enum {
-    SDN_NAME_MAX = 16,      /* interface name including the NUL, like IFNAMSIZ */
-    SDN_TEXT_MAX = 1 << 20, /* bytes of a file */
-    SDN_IFACES_MAX = 1024,
-    SDN_OPTIONS_MAX = 512, /* per stanza */
-};
+constexpr int SDN_NAME_MAX = 16;      /* interface name including the NUL, like IFNAMSIZ */
+constexpr int SDN_TEXT_MAX = 1 << 20; /* bytes of a file */
+constexpr int SDN_IFACES_MAX = 1024;
+constexpr int SDN_OPTIONS_MAX = 512; /* per stanza */
 
 struct sdn_option {
     const char *key;   /* lower case; "bridge-ports" and "bridge_ports" are the same to sdn_stanza_get() */

@@ -16,7 +16,9 @@
 #include "core/interfaces.h"
 #include "core/show.h"
 
-enum { SDN_BRIDGE_CONFIGS_MAX = 64, SDN_ADDRESSES_MAX = 8, SDN_STEPS_MAX = 1024 };
+constexpr int SDN_BRIDGE_CONFIGS_MAX = 64;
+constexpr int SDN_ADDRESSES_MAX = 8;
+constexpr int SDN_STEPS_MAX = 1024;
 
 /* A bridge that the file describes. */
 struct sdn_bridge_config {

@@ -10,7 +10,9 @@
 
 #include "pure/base/buf.h"
 
-enum { CONNECTIONS_MAX = 16000, LAST_LABEL = 127, LINE_MAX_BYTES = 1024 };
+constexpr int CONNECTIONS_MAX = 16000;
+constexpr int LAST_LABEL = 127;
+constexpr int LINE_MAX_BYTES = 1024;
 
 static const enum nf_conntrack_attr address_attrs[2][2] = {{ATTR_IPV4_SRC, ATTR_IPV4_DST},
                                                            {ATTR_IPV6_SRC, ATTR_IPV6_DST}};

@@ -13,7 +13,8 @@
 #include "drivers/devices_socket.h"
 #include "pure/base/array.h"
 
-enum { READ_TRIES = 20, ATTRIBUTES = 64 };
+constexpr int READ_TRIES = 20;
+constexpr int ATTRIBUTES = 64;
 
 /* The indexes of the links that a device names. */
 struct relatives {

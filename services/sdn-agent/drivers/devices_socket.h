@@ -7,11 +7,9 @@
 #include "drivers/devices.h"
 
 /* The marks of Atoll's objects in the kernel: groups of links, and the protocol of addresses and routes. */
-enum {
-    SDN_GROUP_SHARED = SDN_GROUP_OWN + 1,
-    SDN_GROUP_REMOVED = SDN_GROUP_OWN + 2,
-    SDN_ADDRESS_PROTOCOL = 0xa7,
-};
+constexpr int SDN_GROUP_SHARED = SDN_GROUP_OWN + 1;
+constexpr int SDN_GROUP_REMOVED = SDN_GROUP_OWN + 2;
+constexpr int SDN_ADDRESS_PROTOCOL = 0xa7;
 
 struct sdn_devices {
     struct mnl_socket *socket;

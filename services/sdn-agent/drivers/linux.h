@@ -7,7 +7,7 @@
 #include "drivers/driver.h"
 #include "drivers/nft_session.h"
 
-enum { SDN_REQUEST_MAX = 1024 };
+constexpr int SDN_REQUEST_MAX = 1024;
 #define SDN_TAG_ALIAS "created by Atoll for the tag of a guest"
 
 struct sdn_linux {

@@ -16,7 +16,9 @@
 #include "io/fs.h"
 #include "pure/base/array.h"
 
-enum { RECEIVE_MAX = 1 << 16, LINKS_MAX = 65536, LIST_TRIES = 20 };
+constexpr int RECEIVE_MAX = 1 << 16;
+constexpr int LINKS_MAX = 65536;
+constexpr int LIST_TRIES = 20;
 
 #define FORWARDING_PATH "/proc/sys/net/ipv4/ip_forward"
 

@@ -10,7 +10,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 
-enum { ANSWER_TIMEOUT_S = 20 }; /* less than the deadline of a request, and than systemd's watchdog */
+constexpr int ANSWER_TIMEOUT_S = 20; /* less than the deadline of a request, and than systemd's watchdog */
 
 void sdn_nft_session_done(struct sdn_nft_session *session)
 {

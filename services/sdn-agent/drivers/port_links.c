@@ -14,7 +14,7 @@
 #include "io/fs.h"
 
 /* Every second VLAN is a range of its own. */
-enum { VLANS_REQUEST_MAX = SDN_REQUEST_MAX + SDN_VLAN_MAX * 8 };
+constexpr int VLANS_REQUEST_MAX = SDN_REQUEST_MAX + SDN_VLAN_MAX * 8;
 enum { PORT_MAC_PREFIX = 0xfe, MAC_WAS_SET = '3' /* NET_ADDR_SET in addr_assign_type */ };
 
 /* --- reading VLANs --- */

@@ -15,12 +15,10 @@
 #include "core/ports/port.h"
 #include "drivers/linux.h"
 
-enum {
-    BURST_BYTES_MIN = 128 * 1024,
-    BURST_BYTES_MAX = 1 << 29,
-    BURSTS_PER_SECOND = 50,
-    QUEUES_PER_SECOND = 20
-};
+constexpr int BURST_BYTES_MIN = 128 * 1024;
+constexpr int BURST_BYTES_MAX = 1 << 29;
+constexpr int BURSTS_PER_SECOND = 50;
+constexpr int QUEUES_PER_SECOND = 20;
 
 #define INGRESS_HANDLE TC_H_MAKE(TC_H_INGRESS, 0)
 

@@ -9,7 +9,7 @@
 #include "io/log.h"
 #include "pure/base/fnv.h"
 
-enum { HOLDINGS_BYTES_MAX = 64 << 20 };
+constexpr int HOLDINGS_BYTES_MAX = 64 << 20;
 
 /* On a plain bridge, only the node's own network there tells the address of a guest from that of any host. */
 static bool is_neighbour(const char *facts, const struct sdn_fw_holding *holding, struct atl_arena *arena)

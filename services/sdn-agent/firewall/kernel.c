@@ -15,8 +15,8 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-#define MODULES_PERIOD (30 * ATL_SECOND)
-enum { ROUTES_MAX = 1 << 16 };
+constexpr atl_ns MODULES_PERIOD = 30 * ATL_SECOND;
+constexpr int ROUTES_MAX = 1 << 16;
 
 /* Lists the addresses that lead out of the node. */
 static struct sdn_state read_addresses(const struct sdn *sdn, struct atl_arena *arena)

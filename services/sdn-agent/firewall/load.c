@@ -16,12 +16,13 @@
 #include "pure/base/text.h"
 #include "pure/formats/stored_format.h"
 
-#define REPAIR_PERIOD (1500 * ATL_MS)
+constexpr atl_ns REPAIR_PERIOD = 1500 * ATL_MS;
 /* By then the interfaces file names the move, or the change has failed. No repair runs during a change. */
-#define MOVE_WAIT (2 * ATL_MINUTE)
+constexpr atl_ns MOVE_WAIT = 2 * ATL_MINUTE;
 /* libnftables needs about 10 ms for so many bytes of commands. */
-enum { LOOP_BYTES_MAX = 24 << 10 };
-enum { NAMES_MAX = 1 << 20, SAVED_MAX = 64 << 20 };
+constexpr int LOOP_BYTES_MAX = 24 << 10;
+constexpr int NAMES_MAX = 1 << 20;
+constexpr int SAVED_MAX = 64 << 20;
 
 /* --- compiling --- */
 

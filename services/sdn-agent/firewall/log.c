@@ -23,8 +23,12 @@
 #define GUEST_END     "the rules of the guest were deleted"
 #define REVISION_FILE "firewall.log.revision"
 #define TIME_FORMAT   "%d/%b/%Y:%H:%M:%S %z"
-enum { FILE_BYTES = 2 << 20, READS_PER_EVENT = 64, LINES_DEFAULT = 50, LINES_MAX = 5000, COPY_BYTES = 256 };
-enum { TIME_BYTES = 40 };
+constexpr int FILE_BYTES = 2 << 20;
+constexpr int READS_PER_EVENT = 64;
+constexpr int LINES_DEFAULT = 50;
+constexpr int LINES_MAX = 5000;
+constexpr int COPY_BYTES = 256;
+constexpr int TIME_BYTES = 40;
 
 struct feed {
     struct sdn_fw_log *log;

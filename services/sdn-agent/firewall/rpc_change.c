@@ -10,7 +10,11 @@
 #include "pure/base/text.h"
 #include "tree/collection.h"
 
-enum { FILE_MIB = 1, CLUSTER_FILE_MIB = 4, USERS_NAMED = 10, API_PORT = 8006, CLIENT_PORT = 49152 };
+constexpr int FILE_MIB = 1;
+constexpr int CLUSTER_FILE_MIB = 4;
+constexpr int USERS_NAMED = 10;
+constexpr int API_PORT = 8006;
+constexpr int CLIENT_PORT = 49152;
 
 /* It lives in the arena of its request. */
 struct change_op {

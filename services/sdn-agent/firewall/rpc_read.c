@@ -11,7 +11,7 @@
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
-enum { PARAMS_MAX = 32 };
+constexpr int PARAMS_MAX = 32;
 
 struct row {
     struct atl_param params[PARAMS_MAX];

@@ -1,7 +1,7 @@
 /* Holds requests while a load runs, so that each answer describes the rules that are in force. */
 #include "firewall/state.h"
 
-enum { WAITERS_MAX = 1024 };
+constexpr int WAITERS_MAX = 1024;
 
 /* It lives in the arena of its request. */
 struct sdn_fw_waiter {

@@ -19,8 +19,8 @@
 #include "tree/cache_text.h"
 #include "zones/zones.h"
 
-enum { RELAYS_MAX = 32 };
-#define RELAY_TIMEOUT (28 * ATL_SECOND)
+constexpr int RELAYS_MAX = 32;
+constexpr atl_ns RELAY_TIMEOUT = 28 * ATL_SECOND;
 
 /* --- requests that wait for atoll-network-apply --- */
 

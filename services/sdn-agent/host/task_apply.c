@@ -3,8 +3,9 @@
 #include "atoll/network/v1/root.msg.h"
 #include "host/host.h"
 
-#define APPLY_TIMEOUT  (40 * 60 * ATL_SECOND) /* more than the sum of the limits in atoll-network-apply */
-#define DECIDE_TIMEOUT (5 * ATL_SECOND)
+constexpr atl_ns APPLY_TIMEOUT =
+    40 * 60 * ATL_SECOND; /* more than the sum of the limits in atoll-network-apply */
+constexpr atl_ns DECIDE_TIMEOUT = 5 * ATL_SECOND;
 
 struct follower {
     struct atl_task *task;

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 
-enum { LARGE_BYTES = 64 << 10 };
+constexpr int LARGE_BYTES = 64 << 10;
 
 static bool answer_request(struct nft_ctx *nft, const char *request)
 {

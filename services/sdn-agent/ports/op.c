@@ -16,14 +16,14 @@
 #include "pure/config/firewall_file.h"
 #include "zones/zones.h"
 
-enum { OPS_MAX = 1024 };
-#define SWITCH_TIMEOUT (12 * ATL_SECOND)
-#define RETRY_AFTER    (2 * ATL_SECOND)
+constexpr int OPS_MAX = 1024;
+constexpr atl_ns SWITCH_TIMEOUT = 12 * ATL_SECOND;
+constexpr atl_ns RETRY_AFTER = 2 * ATL_SECOND;
 /* An agent that has just started waits this long for the tree, which tells it the vnets. */
-#define TREE_WAIT (3 * ATL_SECOND)
+constexpr atl_ns TREE_WAIT = 3 * ATL_SECOND;
 /* A request waits this long for the node to create the links of its vnets and to reserve its addresses. */
-#define VNET_WAIT   (8 * ATL_SECOND)
-#define WAIT_PERIOD (10 * ATL_MS)
+constexpr atl_ns VNET_WAIT = 8 * ATL_SECOND;
+constexpr atl_ns WAIT_PERIOD = 10 * ATL_MS;
 
 struct sdn_port_op {
     struct sdn_port_op *next;

@@ -8,7 +8,7 @@
 #include "tree/collection.h"
 #include "zones/state.h"
 
-enum { FILE_MAX = 1 << 20 }; /* the codec reads no more */
+constexpr int FILE_MAX = 1 << 20; /* the codec reads no more */
 
 const char *sdn_file_path(const char *folder, enum sdn_config_file file, struct atl_arena *arena)
 {

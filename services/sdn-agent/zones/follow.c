@@ -10,9 +10,9 @@
 #include "pure/formats/stored_format.h"
 #include "zones/state.h"
 
-#define PASS_PERIOD  (10 * ATL_SECOND)
-#define KERNEL_DELAY (300 * ATL_MS) /* a guest's start causes a burst of events */
-#define GUESTS_DELAY (20 * ATL_MS)
+constexpr atl_ns PASS_PERIOD = 10 * ATL_SECOND;
+constexpr atl_ns KERNEL_DELAY = 300 * ATL_MS; /* a guest's start causes a burst of events */
+constexpr atl_ns GUESTS_DELAY = 20 * ATL_MS;
 
 static void start_pass(struct sdn_zones *zones);
 

@@ -10,8 +10,8 @@
 #include "pure/codec/pack.h"
 #include "zones/state.h"
 
-#define PUBLISH_TIMEOUT (10 * ATL_SECOND)
-enum { KEY_FILE_MAX = 1 << 20 };
+constexpr atl_ns PUBLISH_TIMEOUT = 10 * ATL_SECOND;
+constexpr int KEY_FILE_MAX = 1 << 20;
 
 static const void *read_message(const struct sdn *sdn, const char *path, const struct atl_message *table,
                                 struct atl_arena *arena)

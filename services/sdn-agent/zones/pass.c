@@ -10,7 +10,9 @@
 #include "pure/config/exemptions.h"
 #include "zones/state.h"
 
-enum { ROUNDS_MAX = 5, STEPS_NAMED = 20, RESOLVER_BYTES_MAX = 1 << 16 };
+constexpr int ROUNDS_MAX = 5;
+constexpr int STEPS_NAMED = 20;
+constexpr int RESOLVER_BYTES_MAX = 1 << 16;
 
 struct sdn_node_facts sdn_read_facts(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena)
 {

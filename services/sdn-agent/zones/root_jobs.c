@@ -7,7 +7,7 @@
 #include "pure/codec/pack.h"
 #include "zones/state.h"
 
-#define JOB_TIMEOUT (150 * ATL_SECOND)
+constexpr atl_ns JOB_TIMEOUT = 150 * ATL_SECOND;
 
 static void on_done(const struct atl_error *error, const ProtobufCMessage *, void *user)
 {

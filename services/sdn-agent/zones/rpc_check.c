@@ -7,8 +7,8 @@
 #include "io/random.h"
 #include "zones/state.h"
 
-#define PROBE_DEADLINE (50 * ATL_SECOND)
-enum { FINDINGS_MAX = 10000 };
+constexpr atl_ns PROBE_DEADLINE = 50 * ATL_SECOND;
+constexpr int FINDINGS_MAX = 10000;
 
 /* Both live in the request's arena. */
 struct check_op {

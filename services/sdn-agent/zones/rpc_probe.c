@@ -14,15 +14,13 @@
 #include "io/fs.h"
 #include "zones/state.h"
 
-#define TICK (20 * ATL_MS)
+constexpr atl_ns TICK = 20 * ATL_MS;
 /* The nodes do not start at the same instant, so each sends several rounds and listens for one more. */
-enum {
-    ROUNDS = 4,
-    ROUND_TICKS_MIN = 20,
-    VNETS_PER_TICK = 32,
-    RECEIVE_BYTES = 8 << 20,
-    READS_PER_EVENT = 1024
-};
+constexpr int ROUNDS = 4;
+constexpr int ROUND_TICKS_MIN = 20;
+constexpr int VNETS_PER_TICK = 32;
+constexpr int RECEIVE_BYTES = 8 << 20;
+constexpr int READS_PER_EVENT = 1024;
 
 struct sdn_probe_op {
     struct sdn_zones *zones;

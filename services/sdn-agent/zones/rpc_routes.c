@@ -8,7 +8,7 @@
 #include "core/zones/frr.h"
 #include "zones/state.h"
 
-#define QUERY_TIMEOUT (20 * ATL_SECOND)
+constexpr atl_ns QUERY_TIMEOUT = 20 * ATL_SECOND;
 
 /* Lives in the request's arena. */
 struct query_op {

@@ -17,7 +17,8 @@
 #define SDN_ENDS_FOLDER    ".state/sdn/ends/" /* a file for each node, with its sdn_wanted.ends */
 #define SDN_KEYS_PATH      ".state/sdn/wireguard"
 
-enum { SDN_WAITERS_MAX = 64, SDN_PROBES_MAX = 8 };
+constexpr int SDN_WAITERS_MAX = 64;
+constexpr int SDN_PROBES_MAX = 8;
 
 /* A parsed configuration that never changes, so that another thread can read it. Only the loop counts. */
 struct sdn_snapshot {

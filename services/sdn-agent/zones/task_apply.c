@@ -3,7 +3,7 @@
 #include "task/undone.h"
 #include "zones/zones.h"
 
-#define SYNC_DEADLINE (3 * ATL_MINUTE) /* FRR may have to start */
+constexpr atl_ns SYNC_DEADLINE = 3 * ATL_MINUTE; /* FRR may have to start */
 
 /* Keeps the first error in *err. */
 static void wait_for_node(struct atl_task *task, const char *node, uint64_t version, struct atl_error *err)

@@ -4,7 +4,7 @@
 #include "atoll/sdn/v1/status.msg.h"
 #include "zones/state.h"
 
-enum { PROBLEMS_NAMED = 100 };
+constexpr int PROBLEMS_NAMED = 100;
 
 static bool needs_frr(const struct sdn_config *config, const Atoll__Sdn__V1__Zone *zone)
 {

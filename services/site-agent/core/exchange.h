@@ -5,7 +5,8 @@
 #include "atoll/site/v1/view.pb-c.h"
 #include "core/rights.h"
 
-enum { SITE_STATUS_AWAY = 595, SITE_STATUS_BROKEN = 596 };
+constexpr int SITE_STATUS_AWAY = 595;
+constexpr int SITE_STATUS_BROKEN = 596;
 
 /* Writes the call for site-agent. The caller adds the site and the person. */
 Atoll__Site__V1__Call *site_call_new(const struct atl_rpc *rpc, const ProtobufCMessage *input,

@@ -6,7 +6,7 @@
 #include "pure/access/acl_site.h"
 #include "pure/codec/codec.h"
 
-enum { SITE_OWNERS_MAX = 1024 };
+constexpr int SITE_OWNERS_MAX = 1024;
 
 /* Who has started the last tasks through this node. Starts zeroed. */
 struct site_owners {

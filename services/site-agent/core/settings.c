@@ -14,7 +14,7 @@
 #define BLANKS          " \t\r\n"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
-enum { API_PORT = 8006 };
+constexpr int API_PORT = 8006;
 
 static bool is_host(const char *host)
 {

@@ -8,7 +8,8 @@
 #define SITE_LOCAL  "local" /* names this cluster */
 #define SITE_TOKENS "priv/sites/"
 
-enum { SITE_SITES_MAX = 64, SITE_ADDRESSES_MAX = 16 };
+constexpr int SITE_SITES_MAX = 64;
+constexpr int SITE_ADDRESSES_MAX = 16;
 
 extern const struct atl_collection site_collection;
 

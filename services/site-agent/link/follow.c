@@ -6,9 +6,9 @@
 #include "pure/base/text.h"
 #include "pure/formats/url.h"
 
-#define POLL_PERIOD (5 * ATL_SECOND)
-#define EVENT_PAUSE (500 * ATL_MS) /* one pass serves all events of this time */
-#define FULL_PERIOD ATL_MINUTE
+constexpr atl_ns POLL_PERIOD = 5 * ATL_SECOND;
+constexpr atl_ns EVENT_PAUSE = 500 * ATL_MS; /* one pass serves all events of this time */
+constexpr atl_ns FULL_PERIOD = ATL_MINUTE;
 
 struct follower {
     struct site_link *link;

@@ -9,10 +9,10 @@
 #include "pure/codec/pack.h"
 #include "pure/formats/url.h"
 
-#define CONNECT_TIMEOUT (5 * ATL_SECOND)
-#define READ_TIMEOUT    (15 * ATL_SECOND)
+constexpr atl_ns CONNECT_TIMEOUT = 5 * ATL_SECOND;
+constexpr atl_ns READ_TIMEOUT = 15 * ATL_SECOND;
 
-enum { ANSWER_MAX_BYTES = 15 << 20 }; /* it must fit into a message of the bus */
+constexpr int ANSWER_MAX_BYTES = 15 << 20; /* it must fit into a message of the bus */
 
 struct site_link *site_link_new(const Atoll__Site__V1__Site *site, const char *token)
 {

@@ -12,7 +12,7 @@
 #include "http/client.h"
 #include "tls/cert.h"
 
-enum { SITE_IDLE_CLIENTS_MAX = 4 };
+constexpr int SITE_IDLE_CLIENTS_MAX = 4;
 enum site_status { SITE_CONNECTING, SITE_ONLINE, SITE_AWAY };
 
 struct site_state {

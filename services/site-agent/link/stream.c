@@ -20,7 +20,10 @@
 #include "pure/codec/pack.h"
 #include "pure/formats/url.h"
 
-enum { ACCEPT_MS = 10000, STALL_S = 60, PIECE = 16384, REFUSAL_MAX_BYTES = 1 << 16 };
+constexpr int ACCEPT_MS = 10000;
+constexpr int STALL_S = 60;
+constexpr int PIECE = 16384;
+constexpr int REFUSAL_MAX_BYTES = 1 << 16;
 
 struct stream_op {
     const struct site_stream *stream;

@@ -10,7 +10,7 @@
 #include "pure/formats/url.h"
 #include "service/service.h"
 
-enum { AUTHORITY_MAX_BYTES = 6000 };
+constexpr int AUTHORITY_MAX_BYTES = 6000;
 
 static bool is_signed_by_site(const struct site_link *link, const struct site_state *state,
                               struct atl_arena *arena)

@@ -6,9 +6,9 @@
 #include "pure/base/text.h"
 #include "pure/formats/url.h"
 
-#define UPDATES_PERIOD (30 * ATL_MINUTE)
-#define FIRST_RECOUNT  (15 * ATL_SECOND)
-#define COUNT_TIMEOUT  (65 * ATL_SECOND) /* a node gives APT a minute */
+constexpr atl_ns UPDATES_PERIOD = 30 * ATL_MINUTE;
+constexpr atl_ns FIRST_RECOUNT = 15 * ATL_SECOND;
+constexpr atl_ns COUNT_TIMEOUT = 65 * ATL_SECOND; /* a node gives APT a minute */
 
 static void count_node(struct site_link *link, json_object *row)
 {

@@ -5,9 +5,9 @@
 #include "recovery/run.h"
 
 #define LIST_SOCKETS "cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep ' 0A '; true"
-#define STAY_UP      (3 * ATL_SECOND)
+constexpr atl_ns STAY_UP = 3 * ATL_SECOND;
 
-enum { DEFAULT_TIMEOUT_S = 300 };
+constexpr int DEFAULT_TIMEOUT_S = 300;
 
 static enum atl_code start_in_vm(struct site_guest_run *guest_run, const char *script, struct atl_error *err)
 {

@@ -5,7 +5,7 @@
 #include "recovery/run.h"
 #include "task/wait.h"
 
-enum { COPIES_AT_ONCE = 4 };
+constexpr int COPIES_AT_ONCE = 4;
 
 static site_step_fn *const step_functions[SITE_STEPS] = {
     [SITE_RESCUE] = site_step_rescue,      [SITE_BACKUP_AHEAD] = site_step_backup_ahead,

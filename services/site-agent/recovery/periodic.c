@@ -5,7 +5,8 @@
 #include "pure/formats/calendar.h"
 #include "recovery/run.h"
 
-enum { CHECK_PERIOD_S = 600, RETRY_PERIOD_S = 30 };
+constexpr int CHECK_PERIOD_S = 600;
+constexpr int RETRY_PERIOD_S = 30;
 
 /* Names the first idle plan that is due as the id of the task. */
 static enum atl_code find_due_plan(struct atl_oneshot *call, bool (*is_due)(struct site_run *run),

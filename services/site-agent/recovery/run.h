@@ -9,7 +9,7 @@
 
 #define SITE_PLAN_FOLDER ".state/recovery/%s/"
 
-enum { SITE_REPORTS_KEPT = 20 };
+constexpr int SITE_REPORTS_KEPT = 20;
 
 /* One guest in a run. Its texts are in the arena of the call. */
 struct site_guest_run {
@@ -172,7 +172,7 @@ typedef enum atl_code site_step_fn(struct site_run *run, struct site_guest_run *
 /* Lets the step go on when the task has ended. upid may be NULL, which fails the step. */
 void site_guest_run_await(struct site_guest_run *guest_run, const struct site_api *api, const char *upid);
 
-enum { SITE_ALL_GROUPS = -1 };
+constexpr int SITE_ALL_GROUPS = -1;
 /* Takes the guests of a group through their steps up to `last`. Only a stop of the task is an error. */
 ATL_MUST_CHECK enum atl_code site_run_advance(struct site_run *run, int group, enum site_step last,
                                               struct atl_error *err);

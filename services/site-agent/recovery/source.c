@@ -6,7 +6,7 @@
 #include "pure/base/text.h"
 #include "recovery/run.h"
 
-enum { SHUTDOWN_TIMEOUT_S = 600 };
+constexpr int SHUTDOWN_TIMEOUT_S = 600;
 
 static const char *name_purpose(struct site_run *run, const struct site_guest_run *guest_run,
                                 const struct site_guest *guest)

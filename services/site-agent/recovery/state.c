@@ -8,7 +8,7 @@
 #include "recovery/run.h"
 #include "task/wait.h"
 
-enum { NOTES_MAX = 200 };
+constexpr int NOTES_MAX = 200;
 
 static enum atl_code read_state(struct site_run *run, struct atl_error *err)
 {

@@ -6,7 +6,7 @@
 #include "pure/base/text.h"
 #include "recovery/run.h"
 
-#define PATIENCE ATL_MINUTE
+constexpr atl_ns PATIENCE = ATL_MINUTE;
 
 static enum atl_code check_guests(const struct site_run *run, struct atl_error *err)
 {

@@ -10,7 +10,7 @@
 #include "task/wait.h"
 
 #define UPID "UPID:n2:00001A2B:0F00BA11:65A1B2C3:qmstart:100:root@pam:"
-#define ENDS (2 * ATL_SECOND)
+constexpr atl_ns ENDS = 2 * ATL_SECOND;
 
 static struct {
     atl_ns now;

@@ -14,7 +14,13 @@
 #include "pure/codec/pack.h"
 
 /* The site also has a guest with the id that the first one gets here. */
-enum { FIRST_ID = 100, OFFSET = 2, GUESTS = 3, IDS = GUESTS + OFFSET, EVENTS = 150, THERE = 0, HERE = 1 };
+constexpr int FIRST_ID = 100;
+constexpr int OFFSET = 2;
+constexpr int GUESTS = 3;
+constexpr int IDS = GUESTS + OFFSET;
+constexpr int EVENTS = 150;
+constexpr int THERE = 0;
+constexpr int HERE = 1;
 
 static uint64_t first_seed = 1;
 static uint64_t last_seed = 1500;

@@ -16,7 +16,7 @@
 ATL_ONESHOT_DECLARE(site_v1_Sites);
 ATL_ONESHOT_DECLARE(recovery_v1_Plans);
 
-#define SITE_POLL_PERIOD (250 * ATL_MS)
+constexpr atl_ns SITE_POLL_PERIOD = 250 * ATL_MS;
 
 struct site_api {
     struct atl_oneshot *call;

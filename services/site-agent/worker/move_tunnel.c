@@ -15,7 +15,7 @@
 /* Each privilege takes effect only on the paths that the token gets the role on. */
 #define PRIVILEGES "Sys.Incoming,Sys.Audit,VM.Allocate,VM.Config.HWType,Datastore.AllocateSpace,SDN.Use"
 
-enum { TOKEN_LIFE_S = 24 * 3600 }; /* the source needs the token for each volume */
+constexpr int TOKEN_LIFE_S = 24 * 3600; /* the source needs the token for each volume */
 
 static bool lacks_store(const struct site_tunnel_move *move, const char *gateway,
                         const struct site_devices *devices, const struct site_hosts *hosts)

@@ -9,7 +9,8 @@
 #include "task/wait.h"
 #include "worker/api.h"
 
-enum { GUESTS_MAX = 1000, AT_ONCE = 8 };
+constexpr int GUESTS_MAX = 1000;
+constexpr int AT_ONCE = 8;
 
 struct bulk_site {
     struct site_api api;

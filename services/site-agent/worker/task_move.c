@@ -12,7 +12,9 @@
 #include "worker/api.h"
 #include "worker/move_tunnel.h"
 
-enum { TOKEN_LIFE_S = 7 * 24 * 3600, CHECK_TOKEN_LIFE_S = 600, CHECK_TIMEOUT_S = 40 };
+constexpr int TOKEN_LIFE_S = 7 * 24 * 3600;
+constexpr int CHECK_TOKEN_LIFE_S = 600;
+constexpr int CHECK_TIMEOUT_S = 40;
 
 struct end {
     struct site_api api;

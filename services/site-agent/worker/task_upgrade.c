@@ -5,7 +5,7 @@
 #include "task/wait.h"
 #include "worker/api.h"
 
-#define RESTART_PATIENCE ATL_HOUR /* the node that the link uses restarts too */
+constexpr atl_ns RESTART_PATIENCE = ATL_HOUR; /* the node that the link uses restarts too */
 
 static enum atl_code check_upgrade(struct atl_oneshot *call, const Atoll__Site__V1__UpgradeRequest *in,
                                    struct atl_error *err)

@@ -11,7 +11,7 @@
 #include "pure/storage/storage_types.h"
 #include "tree/bin.h"
 
-enum { PROTECTED_DEFAULT = 5 };
+constexpr int PROTECTED_DEFAULT = 5;
 
 struct guest_search {
     struct storage_job *job;

@@ -10,7 +10,7 @@
 #include "bus/handlers.h"
 #include "drivers/pbs.h"
 
-enum { LOG_MAX = 4 << 20 };
+constexpr int LOG_MAX = 4 << 20;
 
 static void submit(struct storage_job *job, void (*act)(struct storage_job *job))
 {

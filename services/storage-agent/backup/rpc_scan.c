@@ -5,7 +5,8 @@
 #include "backup/client.h"
 #include "backup/server.h"
 
-enum { CALL_MS = 10000, STORES_MAX = 1000 };
+constexpr int CALL_MS = 10000;
+constexpr int STORES_MAX = 1000;
 
 static char *copy_text(struct json_object *row, const char *key, struct atl_arena *arena)
 {

@@ -15,7 +15,7 @@
 #include "drivers/dir.h"
 
 #define STORE_USER "atoll-backup"
-enum { DEPTH_MAX = 24 }; /* a store has seven levels of namespaces, each with two folders */
+constexpr int DEPTH_MAX = 24; /* a store has seven levels of namespaces, each with two folders */
 
 static enum atl_code fail_at(const char *path, struct atl_error *err)
 {

@@ -15,10 +15,10 @@
 #include "io/log.h"
 #include "pure/codec/codec.h"
 
-enum { DRAIN_LASTS_S = 6 * 3600 };
-#define PERIOD       ATL_MINUTE
-#define QUICK_PERIOD (10 * ATL_SECOND) /* after a failure, and while noout waits for the OSDs */
-#define OSDS_TIMEOUT (10 * ATL_MINUTE)
+constexpr int DRAIN_LASTS_S = 6 * 3600;
+constexpr atl_ns PERIOD = ATL_MINUTE;
+constexpr atl_ns QUICK_PERIOD = 10 * ATL_SECOND; /* after a failure, and while noout waits for the OSDs */
+constexpr atl_ns OSDS_TIMEOUT = 10 * ATL_MINUTE;
 
 struct storage_ceph_keeper {
     struct storage_agent *agent;

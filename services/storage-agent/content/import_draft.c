@@ -8,7 +8,7 @@
 
 #define NOTE "draft"
 
-enum { NOTE_BYTES_MAX = 8192 };
+constexpr int NOTE_BYTES_MAX = 8192;
 
 enum atl_code storage_import_note_draft(const struct storage_stream *stream, const struct storage_slot *slot,
                                         struct atl_error *err)

@@ -1,7 +1,7 @@
 /* The progress of a task that moves bytes; see volume_tasks.h. */
 #include "content/volume_tasks.h"
 
-#define LOG_PERIOD (3 * ATL_SECOND)
+constexpr atl_ns LOG_PERIOD = 3 * ATL_SECOND;
 
 enum atl_code storage_meter_report(struct storage_meter *meter, uint64_t done_bytes, struct atl_error *err)
 {

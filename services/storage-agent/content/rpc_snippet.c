@@ -11,7 +11,7 @@
 #include "pure/formats/digest.h"
 #include "storage.h"
 
-enum { SNIPPET_MAX = 1 << 20 };
+constexpr int SNIPPET_MAX = 1 << 20;
 
 /* Makes the check of the digest and the replacement one step on this node. */
 static pthread_mutex_t write_lock = PTHREAD_MUTEX_INITIALIZER;

@@ -24,19 +24,17 @@
 #include "stream/stream.h"
 #include "task/request.h"
 
-enum {
-    STREAMS_MAX = 64,
-    HANDSHAKES_MAX = 64,
-    TOKEN_SIZE = 32,
-    HANDLE_SIZE = 64,
-    CHUNK = 1 << 18,
-    CHUNKS = 32
-};
-#define CONNECT_TIMEOUT   (30 * ATL_SECOND)
-#define IDLE_TIMEOUT      (60 * ATL_SECOND)
-#define CLAIM_TIMEOUT     (60 * ATL_SECOND)
-#define HANDSHAKE_TIMEOUT (10 * ATL_SECOND)
-#define CLOSE_TIMEOUT     (10 * ATL_SECOND) /* time to send the result line to another node */
+constexpr int STREAMS_MAX = 64;
+constexpr int HANDSHAKES_MAX = 64;
+constexpr int TOKEN_SIZE = 32;
+constexpr int HANDLE_SIZE = 64;
+constexpr int CHUNK = 1 << 18;
+constexpr int CHUNKS = 32;
+constexpr atl_ns CONNECT_TIMEOUT = 30 * ATL_SECOND;
+constexpr atl_ns IDLE_TIMEOUT = 60 * ATL_SECOND;
+constexpr atl_ns CLAIM_TIMEOUT = 60 * ATL_SECOND;
+constexpr atl_ns HANDSHAKE_TIMEOUT = 10 * ATL_SECOND;
+constexpr atl_ns CLOSE_TIMEOUT = 10 * ATL_SECOND; /* time to send the result line to another node */
 
 enum stream_state {
     STREAM_OFFERED,  /* waiting for the connection */

@@ -6,7 +6,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "content/volume_tasks.h"
 
-enum { WAIT_MS = 500 };
+constexpr int WAIT_MS = 500;
 
 struct copy_op {
     struct atl_arena *arena;

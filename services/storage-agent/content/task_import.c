@@ -8,7 +8,8 @@
 #include "tools/folder_tar.h"
 #include "tools/run.h"
 
-enum { HOLE_BYTES = 64 << 10, TAR_END_BYTES = 1024 };
+constexpr int HOLE_BYTES = 64 << 10;
+constexpr int TAR_END_BYTES = 1024;
 
 static enum atl_code fail_short(struct atl_error *err)
 {

@@ -37,7 +37,7 @@ ATL_MUST_CHECK enum atl_code storage_meter_report(struct storage_meter *meter, u
 
 /* --- stream.c: a stream is the size of the volume in 8 bytes, little-endian, and then its data --- */
 
-enum { STORAGE_STREAM_BLOCK_BYTES = 1 << 20 };
+constexpr int STORAGE_STREAM_BLOCK_BYTES = 1 << 20;
 
 struct storage_stream {
     struct atl_arena *arena;

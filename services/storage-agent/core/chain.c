@@ -9,7 +9,10 @@
 
 #define PREFIX "layer-"
 
-enum { TABLES_SHARE = 2048, RESERVE_BYTES = 2 << 20, EXTENT_BYTES = 4 << 20, NUMBER_DIGITS_MAX = 9 };
+constexpr int TABLES_SHARE = 2048;
+constexpr int RESERVE_BYTES = 2 << 20;
+constexpr int EXTENT_BYTES = 4 << 20;
+constexpr int NUMBER_DIGITS_MAX = 9;
 
 bool storage_type_has_chains(const char *type)
 {

@@ -10,7 +10,8 @@
 
 #include "core/volume.h"
 
-enum { STORAGE_LAYERS_MAX = 32, STORAGE_SNAPSHOT_NAME_MAX = 41 };
+constexpr int STORAGE_LAYERS_MAX = 32;
+constexpr int STORAGE_SNAPSHOT_NAME_MAX = 41;
 
 struct storage_layer {
     struct storage_volume device;

@@ -17,7 +17,7 @@
 #include "pure/formats/warnings.h"
 #include "pure/storage/storage_types.h"
 
-enum { STORAGE_STORAGES_MAX = 256 }; /* no more can be added; a longer file is still read */
+constexpr int STORAGE_STORAGES_MAX = 256; /* no more can be added; a longer file is still read */
 
 enum storage_preallocation {
     STORAGE_PREALLOCATE_OFF,

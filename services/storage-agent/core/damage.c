@@ -13,7 +13,9 @@
 #include "pure/formats/lines.h"
 #include "pure/storage/replica_record.h"
 
-enum { COMMANDS_MAX = 3, UNCHECKED_MAX = 512, NAMED_MAX = 8 };
+constexpr int COMMANDS_MAX = 3;
+constexpr int UNCHECKED_MAX = 512;
+constexpr int NAMED_MAX = 8;
 
 struct use_info {
     const struct storage_use *use;

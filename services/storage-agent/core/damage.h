@@ -10,7 +10,7 @@
 #include "core/uses.h"
 #include "pure/guest/ties.h"
 
-enum { STORAGE_FINDINGS_MAX = 1000 }; /* further ones are only counted */
+constexpr int STORAGE_FINDINGS_MAX = 1000; /* further ones are only counted */
 enum storage_round { STORAGE_ROUND_OWN, STORAGE_ROUND_SEARCH };
 
 struct storage_damage;

@@ -10,7 +10,9 @@
 #define GENERATION_PREFIX "__replica_"
 #define BACKUP_PREFIX     "vzdump_"
 
-enum { GENERATION_DIGITS = 16, TIME_DIGITS = 10, NAME_BYTES_MAX = 200 };
+constexpr int GENERATION_DIGITS = 16;
+constexpr int TIME_DIGITS = 10;
+constexpr int NAME_BYTES_MAX = 200;
 
 bool storage_snapshot_is_hidden(const char *name)
 {

@@ -13,7 +13,7 @@
 
 #define STORAGE_MOVE_SNAPSHOT "__move__" /* the state of a volume during its transfer */
 
-enum { STORAGE_HISTORY_MAX_BYTES = 1 << 20 };
+constexpr int STORAGE_HISTORY_MAX_BYTES = 1 << 20;
 
 struct storage_history {
     char **names;

@@ -32,7 +32,9 @@ static enum atl_code check_size(uint64_t size_bytes, struct atl_error *err)
     return ATL_OK;
 }
 
-enum { QCOW2_HEAD = 72, QCOW2_V3_HEAD = 104, QCOW2_DATA_FILE = 1 << 2 };
+constexpr int QCOW2_HEAD = 72;
+constexpr int QCOW2_V3_HEAD = 104;
+constexpr int QCOW2_DATA_FILE = 1 << 2;
 
 static enum atl_code read_qcow2(const uint8_t *head, size_t size, struct storage_image *ret_image,
                                 struct atl_error *err)
@@ -58,7 +60,7 @@ static enum atl_code read_qcow2(const uint8_t *head, size_t size, struct storage
     return ATL_OK;
 }
 
-enum { VMDK_PARENT_END = 21 * 512 };
+constexpr int VMDK_PARENT_END = 21 * 512;
 
 static bool contains_text(const uint8_t *bytes, size_t size, const char *word)
 {
@@ -96,7 +98,8 @@ static enum atl_code read_vmdk(const uint8_t *head, size_t size, struct storage_
 static enum atl_code read_vdi(const uint8_t *head, size_t size, struct storage_image *ret_image,
                               struct atl_error *err)
 {
-    enum { DYNAMIC = 1, FIXED = 2 };
+    constexpr int DYNAMIC = 1;
+    constexpr int FIXED = 2;
     if (size < 512 || memcmp(head + 64, "\x7f\x10\xda\xbe", 4) != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a VDI image");
     uint32_t type = (uint32_t)le64(head + 76);
@@ -111,7 +114,8 @@ static enum atl_code read_vdi(const uint8_t *head, size_t size, struct storage_i
 static enum atl_code read_vhd(const uint8_t *head, size_t size, struct storage_image *ret_image,
                               struct atl_error *err)
 {
-    enum { FIXED = 2, DYNAMIC = 3 };
+    constexpr int FIXED = 2;
+    constexpr int DYNAMIC = 3;
     if (size < 512 || memcmp(head, "conectix", 8) != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a VHD image");
     uint32_t type = be32(head + 60);
@@ -148,8 +152,12 @@ enum atl_code storage_image_read(enum storage_format format, const void *head, s
 
 bool storage_image_is_plain_ext4(const uint8_t head[STORAGE_EXT4_HEAD])
 {
-    enum { MAGIC_AT = 1024 + 0x38, STATE_AT = 1024 + 0x3a, INCOMPATIBLE_AT = 1024 + 0x60 };
-    enum { STATE_CLEAN = 1, NEEDS_RECOVERY = 0x04, ENCRYPTED_OR_CASELESS = 0x03 };
+    constexpr int MAGIC_AT = 1024 + 0x38;
+    constexpr int STATE_AT = 1024 + 0x3a;
+    constexpr int INCOMPATIBLE_AT = 1024 + 0x60;
+    constexpr int STATE_CLEAN = 1;
+    constexpr int NEEDS_RECOVERY = 0x04;
+    constexpr int ENCRYPTED_OR_CASELESS = 0x03;
     return head[MAGIC_AT] == 0x53 && head[MAGIC_AT + 1] == 0xef && head[STATE_AT] == STATE_CLEAN &&
            (head[INCOMPATIBLE_AT] & NEEDS_RECOVERY) == 0 &&
            (head[INCOMPATIBLE_AT + 2] & ENCRYPTED_OR_CASELESS) == 0;

@@ -9,7 +9,7 @@
 
 #include "core/volume.h"
 
-enum { STORAGE_IMAGE_HEAD = 65536 }; /* how much of a file to read for storage_image_read() */
+constexpr int STORAGE_IMAGE_HEAD = 65536; /* how much of a file to read for storage_image_read() */
 
 struct storage_image {
     uint64_t size_bytes;     /* virtual size; 0 for raw and VHDX, where the header has none */
@@ -26,7 +26,7 @@ struct storage_image {
 ATL_MUST_CHECK enum atl_code storage_image_read(enum storage_format format, const void *head, size_t size,
                                                 struct storage_image *ret_image, struct atl_error *err);
 
-enum { STORAGE_EXT4_HEAD = 2048 };
+constexpr int STORAGE_EXT4_HEAD = 2048;
 /* True if a copy of its files loses nothing: it needs no recovery, and has no encrypted or caseless names. */
 bool storage_image_is_plain_ext4(const uint8_t head[STORAGE_EXT4_HEAD]);
 

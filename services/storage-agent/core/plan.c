@@ -6,7 +6,7 @@
 
 #include "pure/base/text.h"
 
-enum { CLOUDINIT_SIZE = 4 << 20 };
+constexpr int CLOUDINIT_SIZE = 4 << 20;
 
 static bool ending_of(const char *name, enum storage_format *ret_format)
 {
@@ -282,7 +282,8 @@ bool storage_plan_is_thin(const struct storage_definition *storage, bool is_zero
 uint64_t storage_plan_step(const struct storage_definition *storage, enum storage_format format,
                            uint64_t size_bytes)
 {
-    enum { STEPS_MAX = 100, MIB = 1 << 20 };
+    constexpr int STEPS_MAX = 100;
+    constexpr int MIB = 1 << 20;
     const bool writes_data = storage->preallocation > STORAGE_PREALLOCATE_METADATA;
     const bool writes_tables =
         storage->preallocation == STORAGE_PREALLOCATE_METADATA && format == STORAGE_QCOW2;

@@ -5,7 +5,7 @@
 #include "core/config.h"
 
 #define STORAGE_SIZE_MAX ((uint64_t)1 << 50) /* 1 PiB: beyond the limit of the file systems in use */
-enum { STORAGE_DISKS_MAX = 16384 };          /* disk numbers of one guest */
+constexpr int STORAGE_DISKS_MAX = 16384;     /* disk numbers of one guest */
 
 enum storage_purpose { STORAGE_FOR_IMAGES, STORAGE_FOR_ROOTDIR, STORAGE_FOR_CLOUDINIT };
 

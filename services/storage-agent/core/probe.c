@@ -69,7 +69,8 @@ const char *storage_probe_head(const uint8_t head[STORAGE_SECTOR])
 
 bool storage_probe_is_tar(const uint8_t head[STORAGE_SECTOR])
 {
-    enum { SUM_AT = 148, SUM_END = 156 };
+    constexpr int SUM_AT = 148;
+    constexpr int SUM_END = 156;
     int stated = 0;
     int sum = 0;
     int signed_sum = 0; /* some old programs write this one */

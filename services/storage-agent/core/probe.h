@@ -8,7 +8,7 @@
 
 #include "core/volume.h"
 
-enum { STORAGE_SECTOR = 512 };
+constexpr int STORAGE_SECTOR = 512;
 
 /* Both ends of a file. Bytes that the file does not have are zero. */
 struct storage_ends {

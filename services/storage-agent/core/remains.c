@@ -6,7 +6,7 @@
 #include "pure/formats/lines.h"
 
 /* Clients allocate a volume before they create its guest. Such a volume needs no record at first. */
-enum { FORGOTTEN_AFTER_S = 24 * 3600 };
+constexpr int FORGOTTEN_AFTER_S = 24 * 3600;
 
 void storage_job_ids(const char *text, struct atl_list *ids, struct atl_arena *arena)
 {

@@ -5,7 +5,7 @@
 
 #include "pure/base/buf.h"
 
-enum { WIDTH = 80 };
+constexpr int WIDTH = 80;
 
 const char *storage_shell_word(const char *word, struct atl_arena *arena)
 {

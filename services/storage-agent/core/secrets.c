@@ -7,7 +7,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { SHORT_FINGERPRINT = 8 * 3 - 1 };
+constexpr int SHORT_FINGERPRINT = 8 * 3 - 1;
 
 static bool ends_with(const char *text, const char *ending)
 {

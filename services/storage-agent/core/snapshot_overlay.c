@@ -5,40 +5,34 @@
 
 #include "pure/base/big_endian.h"
 
-enum {
-    VERSION_AT = 4,
-    CLUSTER_BITS_AT = 20,
-    SIZE_AT = 24,
-    L1_SIZE_AT = 36,
-    L1_AT = 40,
-    REFCOUNTS_AT = 48,
-    REFCOUNT_CLUSTERS_AT = 56,
-    SNAPSHOT_COUNT_AT = 60,
-    SNAPSHOTS_AT = 64,
-    AUTOCLEAR_AT = 88
-};
+constexpr int VERSION_AT = 4;
+constexpr int CLUSTER_BITS_AT = 20;
+constexpr int SIZE_AT = 24;
+constexpr int L1_SIZE_AT = 36;
+constexpr int L1_AT = 40;
+constexpr int REFCOUNTS_AT = 48;
+constexpr int REFCOUNT_CLUSTERS_AT = 56;
+constexpr int SNAPSHOT_COUNT_AT = 60;
+constexpr int SNAPSHOTS_AT = 64;
+constexpr int AUTOCLEAR_AT = 88;
 /* An entry of the snapshot table: fixed fields, extra data, id and name. */
-enum {
-    ENTRY_L1_AT = 0,
-    ENTRY_L1_SIZE_AT = 8,
-    ID_SIZE_AT = 12,
-    NAME_SIZE_AT = 14,
-    EXTRA_SIZE_AT = 36,
-    EXTRA_AT = 40,
-    DISK_SIZE_AT = 48,
-    ENTRY_BYTES = 56,
-    SNAPSHOTS_MAX = 65536,
-    NAME_BYTES_MAX = 256
-};
+constexpr int ENTRY_L1_AT = 0;
+constexpr int ENTRY_L1_SIZE_AT = 8;
+constexpr int ID_SIZE_AT = 12;
+constexpr int NAME_SIZE_AT = 14;
+constexpr int EXTRA_SIZE_AT = 36;
+constexpr int EXTRA_AT = 40;
+constexpr int DISK_SIZE_AT = 48;
+constexpr int ENTRY_BYTES = 56;
+constexpr int SNAPSHOTS_MAX = 65536;
+constexpr int NAME_BYTES_MAX = 256;
 /* The clusters of the overlay, after its header. Its L1 table grows with the image, so it comes last. */
-enum {
-    CLUSTER_BITS = 16,
-    CLUSTER = 1 << CLUSTER_BITS,
-    OWN_REFCOUNTS = CLUSTER,
-    OWN_L2 = 2 * CLUSTER,
-    OWN_DATA = 3 * CLUSTER,
-    OWN_L1 = 4 * CLUSTER
-};
+constexpr int CLUSTER_BITS = 16;
+constexpr int CLUSTER = 1 << CLUSTER_BITS;
+constexpr int OWN_REFCOUNTS = CLUSTER;
+constexpr int OWN_L2 = 2 * CLUSTER;
+constexpr int OWN_DATA = 3 * CLUSTER;
+constexpr int OWN_L1 = 4 * CLUSTER;
 
 /* False also for an entry without a size. qemu-img reports a table that cannot be read. */
 static bool find_entry(const struct storage_image_file *file, const uint8_t *head, const char *name,

@@ -9,7 +9,7 @@
 #include "pure/base/array.h"
 #include "pure/storage/replica_record.h"
 
-enum { UNLISTED_MAX = 1000 };
+constexpr int UNLISTED_MAX = 1000;
 
 /* The path, and for a local storage also the node. NULL if the id is invalid. */
 static const char *key_of(const struct storage_uses *uses, const char *node, const char *volid)

@@ -56,8 +56,12 @@ enum storage_format {
     STORAGE_FORMATS,
 };
 
-enum { STORAGE_ID_MAX = 64, STORAGE_FILE_MAX = 200, STORAGE_NAME_MAX = 480, STORAGE_PATH_MAX = 1024 };
-enum { STORAGE_VMID_MIN = 100, STORAGE_VMID_MAX = 999999999 };
+constexpr int STORAGE_ID_MAX = 64;
+constexpr int STORAGE_FILE_MAX = 200;
+constexpr int STORAGE_NAME_MAX = 480;
+constexpr int STORAGE_PATH_MAX = 1024;
+constexpr int STORAGE_VMID_MIN = 100;
+constexpr int STORAGE_VMID_MAX = 999999999;
 
 /* "images", "iso", ... and back. */
 const char *storage_content_to_text(enum storage_content content);

@@ -13,11 +13,9 @@
 #include "pure/base/base.h"
 #include "pure/base/error.h"
 
-enum {
-    STORAGE_VOLUME_CHUNK_HEAD = 13,
-    STORAGE_VOLUME_CHUNK_DATA_MAX = 1 << 20,
-    STORAGE_VOLUME_CHUNK_DIGEST = 32
-};
+constexpr int STORAGE_VOLUME_CHUNK_HEAD = 13;
+constexpr int STORAGE_VOLUME_CHUNK_DATA_MAX = 1 << 20;
+constexpr int STORAGE_VOLUME_CHUNK_DIGEST = 32;
 
 struct storage_volume_chunk {
     bool end;

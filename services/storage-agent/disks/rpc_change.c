@@ -6,7 +6,7 @@
 #include "disks/disks.h"
 #include "pure/formats/lines.h"
 
-enum { DEVICES_MAX = 255 };
+constexpr int DEVICES_MAX = 255;
 
 struct change {
     const char *action;

@@ -7,7 +7,7 @@
 #include "disks/disks.h"
 #include "pure/formats/calendar.h"
 
-enum { ARC_MIN_MIB = 64 };
+constexpr int ARC_MIN_MIB = 64;
 
 struct storage_job *storage_disks_job(struct storage_agent *agent, struct atl_request *request,
                                       const ProtobufCMessage *input, const char *action,

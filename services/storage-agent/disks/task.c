@@ -9,7 +9,7 @@
 #include "task/preview.h"
 #include "worker/worker.h"
 
-#define POLL_PERIOD (2 * ATL_SECOND)
+constexpr atl_ns POLL_PERIOD = 2 * ATL_SECOND;
 
 static void log_disk(struct atl_task *task, const Atoll__Disk__V1__Disk *disk)
 {

@@ -8,7 +8,7 @@
 #include "io/wait.h"
 #include "tree/bin.h"
 
-enum { CONFLICTS_MAX = 10 };
+constexpr int CONFLICTS_MAX = 10;
 
 struct bin_session {
     const struct storage_definition *storage;

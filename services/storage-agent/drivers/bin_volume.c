@@ -19,7 +19,9 @@
 #include "tools/zeros.h"
 
 /* The prefix and the name of a snapshot must fit too, and LVM allows only 127 bytes. */
-enum { DEVICE_NAME_MAX = 56, FILE_NAME_MAX = 110, LAYER_HEAD_BYTES = 4096 };
+constexpr int DEVICE_NAME_MAX = 56;
+constexpr int FILE_NAME_MAX = 110;
+constexpr int LAYER_HEAD_BYTES = 4096;
 
 bool storage_bin_volume_can_rename(const struct storage_definition *storage,
                                    const struct storage_volume *volume)

@@ -14,7 +14,7 @@
 #include "tools/run.h"
 #include "tools/zeros.h"
 
-enum { HEAD_BYTES = 4096 };
+constexpr int HEAD_BYTES = 4096;
 
 static int by_number(const void *a, const void *b)
 {

@@ -9,7 +9,9 @@
 #include "tools/run.h"
 #include "tools/zeros.h"
 
-enum { COPY_MAX_BYTES = 128 << 20, NAME_TRIES = 8, HEAD_BYTES = 4096 };
+constexpr int COPY_MAX_BYTES = 128 << 20;
+constexpr int NAME_TRIES = 8;
+constexpr int HEAD_BYTES = 4096;
 
 static bool is_image(const struct storage_snapshot *snapshot)
 {

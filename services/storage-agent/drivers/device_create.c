@@ -19,7 +19,7 @@
 #include "pure/storage/volid.h"
 #include "tools/zeros.h"
 
-enum { HEAD_BYTES = 1 << 20 }; /* a guest must not find the partitions or signatures of an earlier one */
+constexpr int HEAD_BYTES = 1 << 20; /* a guest must not find the partitions or signatures of an earlier one */
 
 static const char *claims_folder(struct atl_arena *arena)
 {

@@ -33,7 +33,7 @@
 #define WAITING   "wait-"
 #define UNSETTLED "----------------" /* as long as a generation, so that one write replaces it */
 
-enum { SPARE_BYTES = 16 << 20 };
+constexpr int SPARE_BYTES = 16 << 20;
 
 struct marked {
     struct atl_arena arena;

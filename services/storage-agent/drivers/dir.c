@@ -18,7 +18,8 @@
 #include "drivers/replica.h"
 #include "pure/base/text.h"
 
-enum { ENTRIES_MAX = 100000, BASES_MAX = 16 };
+constexpr int ENTRIES_MAX = 100000;
+constexpr int BASES_MAX = 16;
 
 static enum atl_code check_mountpoint(const struct storage_definition *storage, struct atl_error *err)
 {

@@ -15,7 +15,7 @@
 #include "drivers/driver.h"
 #include "files/tree.h"
 
-enum { DIR_VOLUME_MODE = 0640 };
+constexpr int DIR_VOLUME_MODE = 0640;
 
 /* For qemu-img: the qcow2 image in descriptor 3, without the base of a linked clone. */
 extern const char dir_qcow2_alone[];

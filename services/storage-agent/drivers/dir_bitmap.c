@@ -9,7 +9,7 @@
 
 #define NAME_MEMBER "\"name\": \""
 
-enum { INFO_MAX = 4 << 20 };
+constexpr int INFO_MAX = 4 << 20;
 
 const char dir_qcow2_alone[] = "json:{\"driver\":\"qcow2\",\"backing\":null,"
                                "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"}}";

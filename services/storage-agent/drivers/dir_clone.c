@@ -10,7 +10,8 @@
 
 #include "tools/run.h"
 
-enum { BASE_MODE = 0440, LINK_BYTES = 1 << 20 };
+constexpr int BASE_MODE = 0440;
+constexpr int LINK_BYTES = 1 << 20;
 
 struct storage_location dir_locate(const struct storage_definition *storage,
                                    const struct storage_volume *volume, struct atl_arena *arena)

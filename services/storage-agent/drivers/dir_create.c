@@ -19,7 +19,8 @@
 
 #define PLACEHOLDER_HEAD "Atoll is writing this volume in "
 
-enum { NAME_TRIES = 100, PLACEHOLDER_MAX = 256 };
+constexpr int NAME_TRIES = 100;
+constexpr int PLACEHOLDER_MAX = 256;
 static const atl_ns tool_timeout = 50 * ATL_SECOND;
 
 bool dir_temporary_ours(const char *name)

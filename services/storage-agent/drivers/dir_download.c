@@ -8,7 +8,7 @@
 #include "drivers/dir.h"
 #include "io/lock.h"
 
-enum { TRIES = 3 };
+constexpr int TRIES = 3;
 
 static const char ending[] = ".download";
 

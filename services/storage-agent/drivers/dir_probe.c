@@ -21,10 +21,10 @@
 #include "pure/base/text.h"
 #include "pure/formats/mount_table.h"
 
-enum { MOUNTS_MAX_BYTES = 16 << 20 };
-enum { SILENCE_S = 10 };            /* a sleeping disk wakes up sooner */
-#define PATIENCE  (500 * ATL_MS)    /* then the status comes from the last answer */
-#define TRUST_AGE (15 * ATL_SECOND) /* then somebody may have mounted a share there */
+constexpr int MOUNTS_MAX_BYTES = 16 << 20;
+constexpr int SILENCE_S = 10;                 /* a sleeping disk wakes up sooner */
+constexpr atl_ns PATIENCE = 500 * ATL_MS;     /* then the status comes from the last answer */
+constexpr atl_ns TRUST_AGE = 15 * ATL_SECOND; /* then somebody may have mounted a share there */
 
 /* An entry is never freed, because a probe may outlive its storage. */
 struct folder {

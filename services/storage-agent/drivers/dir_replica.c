@@ -29,7 +29,8 @@
 #define INFIX       "@replica."
 #define IMAGE_AT(n) "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/" #n "\"}"
 
-enum { GENERATION_SIZE = 17, SPARE_BYTES = 64 << 20 };
+constexpr int GENERATION_SIZE = 17;
+constexpr int SPARE_BYTES = 64 << 20;
 
 /* The image in descriptor 3, with the one in descriptor 4 as its base. */
 static const char onto_raw[] =

@@ -17,7 +17,9 @@
 #include "pure/base/foreign.h"
 #include "tools/run.h"
 
-enum { COPY_NAME_MAX = STORAGE_FILE_MAX + 64, CLOCK_MARGIN_S = 2, INTERNAL_SNAPSHOT_BYTES = 4 << 20 };
+constexpr int COPY_NAME_MAX = STORAGE_FILE_MAX + 64;
+constexpr int CLOCK_MARGIN_S = 2;
+constexpr int INTERNAL_SNAPSHOT_BYTES = 4 << 20;
 
 struct copy_names {
     char whole[COPY_NAME_MAX];
@@ -106,7 +108,10 @@ static uint64_t read_big_endian(const uint8_t *bytes, size_t size)
 /* Reads the snapshot table itself, because qemu-img does not open an image that QEMU has locked. */
 const char *const *dir_internal_snapshots(int fd, struct atl_arena *arena)
 {
-    enum { COUNT_AT = 60, ENTRY_SIZE = 40, SNAPSHOTS_MAX = 65536, NAME_BYTES_MAX = 255 };
+    constexpr int COUNT_AT = 60;
+    constexpr int ENTRY_SIZE = 40;
+    constexpr int SNAPSHOTS_MAX = 65536;
+    constexpr int NAME_BYTES_MAX = 255;
     uint8_t bytes[ENTRY_SIZE] = {0};
     const uint64_t count = pread(fd, bytes, 12, COUNT_AT) == 12 ? read_big_endian(bytes, 4) : 0;
     const char **names =

@@ -25,9 +25,12 @@
 
 #define DIGEST_ATTRIBUTE "user.atoll.digest"
 
-enum { TEMPLATE_GIB_MAX = 2, DIGEST_BLOCK_BYTES = 64 << 10, DIGEST_TEXT_BYTES = 17 };
+constexpr int TEMPLATE_GIB_MAX = 2;
+constexpr int DIGEST_BLOCK_BYTES = 64 << 10;
+constexpr int DIGEST_TEXT_BYTES = 17;
 /* As the kernel's documentation of ext4 has them. */
-enum { INCOMPATIBLE_FEATURES_AT = 0x460, NEEDS_RECOVERY = 0x4 };
+constexpr int INCOMPATIBLE_FEATURES_AT = 0x460;
+constexpr int NEEDS_RECOVERY = 0x4;
 
 struct kept_image {
     const char *name;

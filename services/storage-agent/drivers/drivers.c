@@ -20,7 +20,7 @@
 #include "tools/run.h"
 #include "tools/zeros.h"
 
-#define FORMAT_TIMEOUT (50 * ATL_SECOND) /* without a job, a request waits for it */
+constexpr atl_ns FORMAT_TIMEOUT = 50 * ATL_SECOND; /* without a job, a request waits for it */
 
 const struct storage_driver *storage_driver_find(const char *type)
 {

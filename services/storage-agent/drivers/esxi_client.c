@@ -12,8 +12,8 @@
 #include "pure/codec/pack.h"
 #include "tools/run_reader.h"
 
-#define PROBE_PERIOD ATL_MINUTE
-#define LOCKOUT_TIME (15 * ATL_MINUTE)
+constexpr atl_ns PROBE_PERIOD = ATL_MINUTE;
+constexpr atl_ns LOCKOUT_TIME = 15 * ATL_MINUTE;
 
 /* An entry is never freed, because a probe may outlive its storage. */
 struct contact {

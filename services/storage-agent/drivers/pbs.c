@@ -11,9 +11,13 @@
 #include "io/loop.h"
 #include "pure/base/fnv.h"
 
-enum { DEFAULT_PORT = 8007, CALL_MS = 25000, USAGE_MS = 3000, USAGE_FRESH_S = 5, FAILURE_FRESH_S = 25 };
-enum { HANGS_OF_SILENCE = 2 }; /* a busy server may miss one deadline */
-enum { GLANCE_MS = 300 };      /* the deadline for a server that was silent a moment ago */
+constexpr int DEFAULT_PORT = 8007;
+constexpr int CALL_MS = 25000;
+constexpr int USAGE_MS = 3000;
+constexpr int USAGE_FRESH_S = 5;
+constexpr int FAILURE_FRESH_S = 25;
+constexpr int HANGS_OF_SILENCE = 2; /* a busy server may miss one deadline */
+constexpr int GLANCE_MS = 300;      /* the deadline for a server that was silent a moment ago */
 
 static struct atl_pbs_repository repository_of(const struct storage_definition *storage)
 {

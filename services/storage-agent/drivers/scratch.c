@@ -19,7 +19,8 @@
 
 #define NEW "new"
 
-enum { RECORD_BYTES = 64, HOLD_WITHIN_S = 60 };
+constexpr int RECORD_BYTES = 64;
+constexpr int HOLD_WITHIN_S = 60;
 
 static const char *records_folder(struct atl_arena *arena)
 {

@@ -16,8 +16,10 @@
 #include "pure/codec/pack.h"
 #include "service/worker_client.h"
 
-enum { IDLE_MAX = 4, POLL_MS = 50 };
-#define REUSE_TIME (10 * ATL_SECOND) /* a helper waits much longer, so it never ends during a request */
+constexpr int IDLE_MAX = 4;
+constexpr int POLL_MS = 50;
+constexpr atl_ns REUSE_TIME =
+    10 * ATL_SECOND; /* a helper waits much longer, so it never ends during a request */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct {

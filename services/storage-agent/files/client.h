@@ -7,7 +7,7 @@
 #include "atoll/storage/v1/files.msg.h"
 #include "io/process.h"
 
-enum { FILES_PACKET_MAX = 64 << 10 };
+constexpr int FILES_PACKET_MAX = 64 << 10;
 
 /* The numbers travel, so only append. */
 enum files_operation {

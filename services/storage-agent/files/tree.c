@@ -105,7 +105,7 @@ static void *empty_layer(void *user)
 
 static enum atl_code empty_heap(int heap, struct atl_error *err)
 {
-    enum { THREADS_MAX = 4 };
+    constexpr int THREADS_MAX = 4;
     for (unsigned int first = 0, end = 1; first < end;) {
         struct layer layer = {.heap = heap, .taken = first, .end = end, .next = end};
         struct atl_threads threads = {0};

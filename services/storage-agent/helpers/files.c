@@ -30,7 +30,9 @@
 #include "tools/folder_copy.h"
 #include "tools/run.h"
 
-enum { IDLE_MS = 30000, PROGRESS_MS = 200, STANDARD_FDS = 3 };
+constexpr int IDLE_MS = 30000;
+constexpr int PROGRESS_MS = 200;
+constexpr int STANDARD_FDS = 3;
 
 struct operation {
     const Atoll__Storage__V1__FilesRequest *request;

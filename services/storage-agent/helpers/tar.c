@@ -23,8 +23,11 @@
 #include "backup/walk.h"
 #include "io/fs.h"
 
-enum { ARCHIVE_FD = 3, FOLDER_FD = 4, NAMES_BYTES_MAX = 16 << 20 };
-enum { UNPRIVILEGED_FIRST_ID = 100000, UNPRIVILEGED_ID_COUNT = 65536 };
+constexpr int ARCHIVE_FD = 3;
+constexpr int FOLDER_FD = 4;
+constexpr int NAMES_BYTES_MAX = 16 << 20;
+constexpr int UNPRIVILEGED_FIRST_ID = 100000;
+constexpr int UNPRIVILEGED_ID_COUNT = 65536;
 
 enum action { PACK, UNPACK, RECEIVE, RECEIVE_UNPRIVILEGED };
 

@@ -7,9 +7,11 @@
 #include "task/wait.h"
 #include "tools/run.h"
 
-enum { EVENT_MAX = 12 << 20, MIB = 1 << 20, LOG_STEP_PERCENT = 5 };
-#define LOG_PERIOD_MIN ATL_SECOND
-#define LOG_PERIOD_MAX (10 * ATL_SECOND)
+constexpr int EVENT_MAX = 12 << 20;
+constexpr int MIB = 1 << 20;
+constexpr int LOG_STEP_PERCENT = 5;
+constexpr atl_ns LOG_PERIOD_MIN = ATL_SECOND;
+constexpr atl_ns LOG_PERIOD_MAX = 10 * ATL_SECOND;
 
 struct reader {
     const struct storage_fetcher *fetcher;

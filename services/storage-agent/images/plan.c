@@ -67,7 +67,7 @@ enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
 void storage_download_start(struct storage_job *job, const Atoll__Image__V1__DownloadJob *download,
                             const char *user)
 {
-    enum { ID_MAX = 64 };
+    constexpr int ID_MAX = 64;
     if (storage_job_volume(job, NULL, download->volid, "filename") != ATL_OK ||
         storage_job_storage(job, job->volume.storage, job->volume.content) != ATL_OK) {
         storage_job_fail(job);

@@ -9,7 +9,7 @@
 #include "images/download.h"
 #include "pure/base/text.h"
 
-#define CHECK_TIMEOUT (10 * ATL_SECOND)
+constexpr atl_ns CHECK_TIMEOUT = 10 * ATL_SECOND;
 
 /* Returns NULL after it has failed the request. job->extra is the view. */
 static struct storage_job *open_job(void *agent, struct atl_request *request, const ProtobufCMessage *input,

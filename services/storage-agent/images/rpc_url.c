@@ -8,7 +8,7 @@
 #include "images/download.h"
 #include "pure/formats/lines.h"
 
-#define QUERY_TIMEOUT (25 * ATL_SECOND) /* within the deadline of the request */
+constexpr atl_ns QUERY_TIMEOUT = 25 * ATL_SECOND; /* within the deadline of the request */
 
 static enum atl_code read_checksum(const Atoll__Image__V1__DownloadUrlRequest *in,
                                    Atoll__Image__V1__Fetch *fetch, struct storage_job *job)

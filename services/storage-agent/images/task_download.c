@@ -14,7 +14,8 @@
 #include "task/wait.h"
 #include "tools/source.h"
 
-enum { RESERVE_MAX = 1 << 30, RESERVE_SHARE = 20 };
+constexpr int RESERVE_MAX = 1 << 30;
+constexpr int RESERVE_SHARE = 20;
 
 struct download_op {
     struct atl_task *task;

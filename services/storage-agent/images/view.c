@@ -9,8 +9,9 @@
 #include "pure/codec/pack.h"
 #include "tools/source.h"
 
-enum { INDEX_MAX_BYTES = 12 << 20, INDEX_LIFE_S = 12 * 3600 };
-#define INDEX_TIMEOUT (40 * ATL_SECOND) /* a request waits for it */
+constexpr int INDEX_MAX_BYTES = 12 << 20;
+constexpr int INDEX_LIFE_S = 12 * 3600;
+constexpr atl_ns INDEX_TIMEOUT = 40 * ATL_SECOND; /* a request waits for it */
 
 static const char *index_path(const char *state_dir, const char *source, struct atl_arena *arena)
 {

@@ -14,7 +14,9 @@
 #include "pure/codec/json_write.h"
 #include "tools/run_reader.h"
 
-enum { SERVER_COPIES_MAX = 3, SERVER_SLOTS = 64 }; /* a host refuses more than about four requests at once */
+/* a host refuses more than about four requests at once */
+constexpr int SERVER_COPIES_MAX = 3;
+constexpr int SERVER_SLOTS = 64;
 
 static void *verify_disk(void *user)
 {

@@ -14,10 +14,11 @@
 #include "tools/run_reader.h"
 #include "tools/source.h"
 
-enum { HASH_BLOCK = 1 << 20, ROUNDING_BYTES = 1 << 20 };
+constexpr int HASH_BLOCK = 1 << 20;
+constexpr int ROUNDING_BYTES = 1 << 20;
 /* A request checks its disks one after the other, and has 10 seconds for all. */
-#define EARLY_CHECK_BYTES   (UINT64_C(4) << 30)
-#define EARLY_CHECK_TIMEOUT (3 * ATL_SECOND)
+#define EARLY_CHECK_BYTES (UINT64_C(4) << 30)
+constexpr atl_ns EARLY_CHECK_TIMEOUT = 3 * ATL_SECOND;
 
 struct package {
     const struct storage_foreign *origin;

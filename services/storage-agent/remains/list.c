@@ -17,7 +17,10 @@
 #include "remains/remains.h"
 
 /* A storage gets LANES threads for the requests of users, and one for the sweeps. */
-enum { THREADS = 64, QUEUE_MAX = 4096, LANE_QUEUE_MAX = 64, LANES = 4 };
+constexpr int THREADS = 64;
+constexpr int QUEUE_MAX = 4096;
+constexpr int LANE_QUEUE_MAX = 64;
+constexpr int LANES = 4;
 static const atl_ns hurried_max = 10 * ATL_SECOND; /* a request with a longer deadline is a sweep */
 static const atl_ns hurried_stuck = 3 * ATL_SECOND;
 static const atl_ns sweep_stuck = ATL_MINUTE;

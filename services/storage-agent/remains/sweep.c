@@ -10,7 +10,8 @@
 #include "tree/txn.h"
 
 /* Backups also appear and vanish outside Atoll, so the first node looks regularly. */
-enum { PERIOD_S = 300, SEARCH_S = 60 };
+constexpr int PERIOD_S = 300;
+constexpr int SEARCH_S = 60;
 /* A creation searches for itself. It needs a record only while the storage or its node does not answer. */
 static const atl_ns thorough_period = 15 * ATL_MINUTE;
 static const atl_ns wake_delay = 500 * ATL_MS;

@@ -120,7 +120,8 @@ static uint64_t count_units(uint64_t amount, uint64_t unit)
 /* A qcow2 image with clusters of 64 KiB, reference counts of 16 bits and one bitmap. */
 static uint64_t full_image_bytes(uint64_t image_bytes)
 {
-    enum { CLUSTER = 64 << 10, HEADERS = 4 };
+    constexpr int CLUSTER = 64 << 10;
+    constexpr int HEADERS = 4;
     const uint64_t data = count_units(image_bytes, CLUSTER);
     const uint64_t l2 = count_units(data * 8, CLUSTER);
     const uint64_t counted =

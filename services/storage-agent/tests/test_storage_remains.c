@@ -3,7 +3,8 @@
 
 #include "core/remains.h"
 
-enum { NOW = 1790000000, DAY = 24 * 3600 };
+constexpr int NOW = 1790000000;
+constexpr int DAY = 24 * 3600;
 
 static void a_record_stays_while_anything_has_the_id(void **)
 {

@@ -18,7 +18,10 @@
 #include "io/thread.h"
 #include "io/write_behind.h"
 
-enum { DEPTH_MAX = 128, COPY_THREADS_MAX = 4, OFFERS_MAX = 8, SMALL_FILE_BYTES = 256 << 10 };
+constexpr int DEPTH_MAX = 128;
+constexpr int COPY_THREADS_MAX = 4;
+constexpr int OFFERS_MAX = 8;
+constexpr int SMALL_FILE_BYTES = 256 << 10;
 
 /* Each thread has one. */
 struct tree_op {
@@ -373,7 +376,8 @@ enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int f
     return code != ATL_OK || errno == 0 ? code : storage_folder_copy_fail(err, NULL);
 }
 
-enum { EXT4_BLOCK = 4096, EXT4_INODE_RATIO = 16384 };
+constexpr int EXT4_BLOCK = 4096;
+constexpr int EXT4_INODE_RATIO = 16384;
 
 struct measure_op {
     dev_t device;

@@ -15,7 +15,7 @@
 #include "tools/folder_copy.h"
 #include "tools/zeros.h"
 
-enum { BLOCK_BYTES = 1 << 20 };
+constexpr int BLOCK_BYTES = 1 << 20;
 
 struct data_op {
     struct storage_folder_copy *folder_copy;

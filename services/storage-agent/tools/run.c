@@ -15,7 +15,7 @@
 #include "pure/base/text.h"
 #include "tool/tool.h"
 
-enum { OUTPUT_MAX = 4096 };
+constexpr int OUTPUT_MAX = 4096;
 
 struct run_op {
     const struct storage_run *run;

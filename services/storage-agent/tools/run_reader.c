@@ -9,7 +9,8 @@
 #include "pure/codec/codec.h"
 #include "tools/run.h"
 
-enum { RESULT_MAX = 12 << 20, TIMEOUT_S = 80 };
+constexpr int RESULT_MAX = 12 << 20;
+constexpr int TIMEOUT_S = 80;
 
 static enum atl_code keep_output(const uint8_t *bytes, size_t size, void *user, struct atl_error *err)
 {

@@ -17,7 +17,9 @@
 #include "tools/image.h"
 #include "tools/run.h"
 
-enum { HOLE_BYTES = 4096, MARK_SIZE = 64, GZIP_WARNING = 2 };
+constexpr int HOLE_BYTES = 4096;
+constexpr int MARK_SIZE = 64;
+constexpr int GZIP_WARNING = 2;
 
 static enum atl_code read_sector(int fd, uint64_t offset, uint8_t ret_sector[STORAGE_SECTOR],
                                  struct atl_error *err)
@@ -251,7 +253,10 @@ bool storage_source_is_upload_of(int fd, const char *user)
 
 bool storage_source_is_plain_qcow2(int fd)
 {
-    enum { VERSION_AT = 4, SNAPSHOTS_AT = 60, INCOMPATIBLE_AT = 72, AUTOCLEAR_AT = 88 };
+    constexpr int VERSION_AT = 4;
+    constexpr int SNAPSHOTS_AT = 60;
+    constexpr int INCOMPATIBLE_AT = 72;
+    constexpr int AUTOCLEAR_AT = 88;
     static const uint8_t version_3[] = {0, 0, 0, 3};
     static const uint8_t zeroes[8] = {0};
     uint8_t head[STORAGE_SECTOR];

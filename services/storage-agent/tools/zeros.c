@@ -6,7 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { STEP_BYTES = 64 << 20, BLOCK_BYTES = 4096, WRITE_BYTES = 64 << 10 };
+constexpr int STEP_BYTES = 64 << 20;
+constexpr int BLOCK_BYTES = 4096;
+constexpr int WRITE_BYTES = 64 << 10;
 
 bool storage_is_zeros(const uint8_t *bytes, size_t size)
 {

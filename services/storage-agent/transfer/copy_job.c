@@ -14,10 +14,11 @@
 #include "io/random.h"
 #include "pure/base/fnv.h"
 
-enum { RUNNING_MAX = 128, ENDED_MAX = 128 };
-#define POLL_TIMEOUT    (2 * ATL_MINUTE)  /* cancel a job that is not polled for this long */
-#define RESULT_LIFETIME (10 * ATL_MINUTE) /* at most ENDED_MAX results are kept */
-#define EXPIRY_PERIOD   (5 * ATL_SECOND)
+constexpr int RUNNING_MAX = 128;
+constexpr int ENDED_MAX = 128;
+constexpr atl_ns POLL_TIMEOUT = 2 * ATL_MINUTE;     /* cancel a job that is not polled for this long */
+constexpr atl_ns RESULT_LIFETIME = 10 * ATL_MINUTE; /* at most ENDED_MAX results are kept */
+constexpr atl_ns EXPIRY_PERIOD = 5 * ATL_SECOND;
 
 struct storage_waiter {
     struct storage_waiter *next;

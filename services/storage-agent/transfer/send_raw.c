@@ -13,7 +13,7 @@
 #include "tools/run.h"
 #include "transfer/wire.h"
 
-enum { SECTOR_BYTES = 512 };
+constexpr int SECTOR_BYTES = 512;
 
 struct converter {
     struct storage_copy *copy;

@@ -9,11 +9,11 @@
 
 #include "tools/zeros.h"
 
-#define IDLE_TIMEOUT (60 * ATL_SECOND)
+constexpr atl_ns IDLE_TIMEOUT = 60 * ATL_SECOND;
 /* The sender may first flatten a disk of any size, and the receiver may zero any part of one. The stream's
  * probes notice a dead node. */
-#define FIRST_TIMEOUT  (INT64_MAX / 4)
-#define FINISH_TIMEOUT (5 * ATL_SECOND)
+#define FIRST_TIMEOUT (INT64_MAX / 4)
+constexpr atl_ns FINISH_TIMEOUT = 5 * ATL_SECOND;
 
 struct storage_wire *storage_wire_new(struct storage_copy *copy)
 {

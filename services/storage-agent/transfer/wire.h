@@ -8,7 +8,7 @@
 #include "core/volume_chunk.h"
 #include "transfer/copy_job.h"
 
-enum { STORAGE_WIRE_ANSWER_MAX = 600 };
+constexpr int STORAGE_WIRE_ANSWER_MAX = 600;
 #define STORAGE_WIRE_LENGTH_MAX (2 * STORAGE_SIZE_MAX) /* a qcow2 file includes its snapshots */
 
 /* One end of a transfer. Runs in a pool thread. */

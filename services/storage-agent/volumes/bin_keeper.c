@@ -9,7 +9,7 @@
 #include "pure/base/map.h"
 #include "volumes/bin.h"
 
-#define FAILURE_WAIT ATL_MINUTE
+constexpr atl_ns FAILURE_WAIT = ATL_MINUTE;
 
 struct watched_storage {
     bool is_busy;

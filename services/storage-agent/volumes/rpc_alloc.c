@@ -9,7 +9,7 @@
 #include "volumes/scratch.h"
 #include "worker/worker.h"
 
-enum { THIN_TEMPLATE_GIB_MAX = 256 };
+constexpr int THIN_TEMPLATE_GIB_MAX = 256;
 
 struct alloc_op {
     struct storage_plan plan;

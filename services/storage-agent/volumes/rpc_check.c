@@ -14,7 +14,7 @@
 
 /* --- Inspect, in a thread --- */
 
-enum { LINKS_BYTES_MAX = 8 << 20 };
+constexpr int LINKS_BYTES_MAX = 8 << 20;
 
 /* ATL_E_ABSENT means that the volume is certainly not on this node. After any other error it is unknown. */
 static enum atl_code inspect_volume(struct storage_job *job, const char *volid, const char **ret_holds)
@@ -128,7 +128,8 @@ static void rpc_inspect(struct storage_agent *agent, struct atl_request *request
 
 /* --- Check --- */
 
-enum { NODES_MAX = ATL_DIRECTORY_NODES + 1, CHECKS_MAX = 4 };
+constexpr int NODES_MAX = ATL_DIRECTORY_NODES + 1;
+constexpr int CHECKS_MAX = 4;
 
 struct peer {
     struct check *check;

@@ -18,9 +18,9 @@
 #include "transfer/wire.h"
 #include "volumes/rpc_replica.h"
 
-enum { MOVES_MAX = 16 };
-#define CHANNEL         "volume"
-#define CONNECT_TIMEOUT (30 * ATL_SECOND)
+constexpr int MOVES_MAX = 16;
+#define CHANNEL "volume"
+constexpr atl_ns CONNECT_TIMEOUT = 30 * ATL_SECOND;
 
 /* The `op` of a copy that receives a snapshot. */
 struct snapshot_op {

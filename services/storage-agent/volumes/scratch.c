@@ -10,7 +10,7 @@
 #include "io/random.h"
 #include "worker/worker.h"
 
-#define SWEEP_PERIOD (5 * ATL_SECOND)
+constexpr atl_ns SWEEP_PERIOD = 5 * ATL_SECOND;
 
 /* --- Alloc --- */
 

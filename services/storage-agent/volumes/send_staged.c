@@ -10,10 +10,10 @@
 #include "transfer/wire.h"
 #include "volumes/rpc_replica.h"
 
-#define CHANNEL         "volume" /* as Receive expects it */
-#define CONNECT_TIMEOUT (30 * ATL_SECOND)
+#define CHANNEL "volume" /* as Receive expects it */
+constexpr atl_ns CONNECT_TIMEOUT = 30 * ATL_SECOND;
 
-enum { STEP_BYTES = 1 << 20 };
+constexpr int STEP_BYTES = 1 << 20;
 
 struct feeder {
     const struct storage_copy *copy;

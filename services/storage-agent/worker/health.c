@@ -8,12 +8,13 @@
 #include "pure/base/fnv.h"
 #include "worker/worker.h"
 
-#define FRESH_AGE   ATL_SECOND
-#define REFRESH_AGE (3 * ATL_SECOND)  /* a read of an older answer starts a probe */
-#define STALE_AGE   (60 * ATL_SECOND) /* nobody uses an older answer */
-#define QUICK_PROBE (500 * ATL_MS)    /* a failure that came this fast is worth another try */
-#define WAIT_MAX    (45 * ATL_SECOND)
-#define REPORT_WAIT (15 * ATL_SECOND) /* from the start of a probe; less than the deadline of a request */
+constexpr atl_ns FRESH_AGE = ATL_SECOND;
+constexpr atl_ns REFRESH_AGE = 3 * ATL_SECOND; /* a read of an older answer starts a probe */
+constexpr atl_ns STALE_AGE = 60 * ATL_SECOND;  /* nobody uses an older answer */
+constexpr atl_ns QUICK_PROBE = 500 * ATL_MS;   /* a failure that came this fast is worth another try */
+constexpr atl_ns WAIT_MAX = 45 * ATL_SECOND;
+constexpr atl_ns REPORT_WAIT =
+    15 * ATL_SECOND; /* from the start of a probe; less than the deadline of a request */
 
 /* An entry is never freed, because a probe may outlive its storage. */
 struct health {

@@ -22,7 +22,8 @@
 #include "worker/worker.h"
 
 /* A guest that reboots releases and prepares its volumes in any order, so a volume stays for a while. */
-enum { RECORD_MAX_BYTES = 64 << 10, LINGER_S = 10 };
+constexpr int RECORD_MAX_BYTES = 64 << 10;
+constexpr int LINGER_S = 10;
 
 static char *folder_of(const char *storage, struct atl_arena *arena)
 {

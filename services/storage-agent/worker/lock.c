@@ -14,10 +14,10 @@
 #include "tree/txn.h"
 #include "worker/worker.h"
 
-#define LOCK_TIMEOUT (40 * ATL_SECOND)
-#define TXN_TIMEOUT  (10 * ATL_SECOND)
-#define EXIT_TIMEOUT ATL_SECOND /* a driver exits just after its reply */
-#define POLL_PERIOD  (20 * ATL_MS)
+constexpr atl_ns LOCK_TIMEOUT = 40 * ATL_SECOND;
+constexpr atl_ns TXN_TIMEOUT = 10 * ATL_SECOND;
+constexpr atl_ns EXIT_TIMEOUT = ATL_SECOND; /* a driver exits just after its reply */
+constexpr atl_ns POLL_PERIOD = 20 * ATL_MS;
 
 /* --- on this node --- */
 

@@ -9,7 +9,7 @@
 #include "worker/worker.h"
 
 /* A request that was under way during the first round may leave a new copy. */
-enum { ROUNDS = 2 };
+constexpr int ROUNDS = 2;
 
 static enum atl_code call_worker(struct storage_job *job, enum atl_worker_verb verb, const char *storage,
                                  Atoll__Storage__V1__WorkerReply **ret_reply)

@@ -5,7 +5,11 @@
 #include "core/request.h"
 #include "drivers/mount.h"
 
-enum { DAEMON = 1, LAYOUT = 2, CHANGES = 4, DISKS = 8, HOST = 16 };
+constexpr int DAEMON = 1;
+constexpr int LAYOUT = 2;
+constexpr int CHANGES = 4;
+constexpr int DISKS = 8;
+constexpr int HOST = 16;
 
 static enum atl_code unmount_storage(struct worker_ceph_job *node, struct atl_error *err)
 {

@@ -13,7 +13,7 @@
 #include "pure/formats/lines.h"
 
 #define CLUSTER_LOG "/var/log/ceph/ceph.log"
-enum { LOG_MAX_BYTES = 4 << 20 };
+constexpr int LOG_MAX_BYTES = 4 << 20;
 
 struct reply {
     int result;

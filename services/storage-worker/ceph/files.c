@@ -11,7 +11,7 @@
 #define CONF    FOLDER "/ceph.conf"
 #define KEYRING FOLDER "/ceph.client.admin.keyring"
 #define HEADER  "# Atoll overwrites this copy. To change it on all nodes, run: atoll store edit ceph.conf\n"
-enum { FILE_MAX_BYTES = 1 << 20 };
+constexpr int FILE_MAX_BYTES = 1 << 20;
 
 static const char *read_file(const struct worker_ceph_job *node, const char *path)
 {

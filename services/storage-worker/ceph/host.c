@@ -11,7 +11,7 @@
 #include "pure/base/text.h"
 #include "tool/apt.h"
 
-#define INSTALL_TIMEOUT ATL_HOUR
+constexpr atl_ns INSTALL_TIMEOUT = ATL_HOUR;
 
 static bool is_complete(void)
 {

@@ -10,7 +10,7 @@
  * The search stops after this many objects. A pool with images has few other objects, so a pool of another
  * application need not be read to its end.
  */
-enum { OBJECTS_MAX = 10000 };
+constexpr int OBJECTS_MAX = 10000;
 
 /*
  * Describes the RBD image that an object belongs to, or returns NULL. A separate data pool has only data

@@ -8,8 +8,8 @@
 #include "disks/disks.h"
 #include "pure/storage/ceph.h"
 
-#define WORKER_CEPH_DATA         "/var/lib/ceph"
-#define WORKER_CEPH_STEP_TIMEOUT (5 * ATL_MINUTE)
+#define WORKER_CEPH_DATA "/var/lib/ceph"
+constexpr atl_ns WORKER_CEPH_STEP_TIMEOUT = 5 * ATL_MINUTE;
 
 struct worker_ceph_job {
     struct worker_call *call;

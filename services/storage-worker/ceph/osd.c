@@ -12,7 +12,7 @@
 #include "tool/unit.h"
 
 #define BOOTSTRAP "/var/lib/ceph/bootstrap-osd"
-enum { WORDS_MAX = 24 };
+constexpr int WORDS_MAX = 24;
 
 /* Runs ceph-volume without a time limit, because discarding a disk can take long. */
 static enum atl_code run_ceph_volume(struct worker_ceph_job *node, const char *const *argv,

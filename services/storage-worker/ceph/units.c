@@ -10,7 +10,7 @@
 #include "io/wait.h"
 #include "tool/unit.h"
 
-#define RUNSV_TIMEOUT (30 * ATL_SECOND)
+constexpr atl_ns RUNSV_TIMEOUT = 30 * ATL_SECOND;
 
 bool worker_ceph_has_systemd(void)
 {

@@ -6,7 +6,7 @@
 #include "atoll/storage/v1/worker.msg.h"
 #include "pure/formats/lines.h"
 
-enum { FINDINGS_MAX = 1000 };
+constexpr int FINDINGS_MAX = 1000;
 
 /* Each returns the name, or NULL for a line without one. */
 

@@ -9,7 +9,10 @@
 
 #define DIGITS       "0123456789"
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS
-enum { NAME_BYTES_MAX = 223, HOST_BYTES_MAX = 253, ID_BYTES_MAX = 150, TARGETS_MAX = 1000 };
+constexpr int NAME_BYTES_MAX = 223;
+constexpr int HOST_BYTES_MAX = 253;
+constexpr int ID_BYTES_MAX = 150;
+constexpr int TARGETS_MAX = 1000;
 
 static bool consists_of(const char *text, const char *allowed, size_t max_bytes)
 {
@@ -106,7 +109,8 @@ size_t worker_luns_read(const uint8_t *data, size_t size, uint16_t ret_luns[WORK
 
 bool worker_serial_is(const uint8_t *data, size_t size, const char *serial)
 {
-    enum { HEAD_BYTES = 4, SERIAL_PAGE = 0x80 };
+    constexpr int HEAD_BYTES = 4;
+    constexpr int SERIAL_PAGE = 0x80;
     if (size < HEAD_BYTES || data[0] != 0 || data[1] != SERIAL_PAGE)
         return false;
     const char *text = (const char *)data + HEAD_BYTES;

@@ -5,7 +5,7 @@
 #include "atoll/storage/v1/worker.pb-c.h"
 #include "pure/base/arena.h"
 
-enum { WORKER_LUNS_MAX = 4096 };
+constexpr int WORKER_LUNS_MAX = 4096;
 
 struct worker_portal {
     char *host; /* without brackets */

@@ -12,7 +12,12 @@
 
 enum { NAME, ATTRIBUTES, SIZE, POOL, DATA, METADATA, TIME, TAGS, COLUMNS };
 /* The positions in lv_attr; see lvs(8). */
-enum { TYPE_AT = 0, ACCESS_AT = 1, STATE_AT = 4, ZERO_AT = 7, HEALTH_AT = 8, ATTRIBUTE_BYTES = 8 };
+constexpr int TYPE_AT = 0;
+constexpr int ACCESS_AT = 1;
+constexpr int STATE_AT = 4;
+constexpr int ZERO_AT = 7;
+constexpr int HEALTH_AT = 8;
+constexpr int ATTRIBUTE_BYTES = 8;
 #define WARNING_SHARE 0.8
 
 static bool is_percentage(const char *text, double *ret_value)

@@ -7,7 +7,7 @@
 #include "atoll/storage/v1/worker.msg.h"
 #include "pure/formats/json_read.h"
 
-enum { WARNING_PERCENT = 80 };
+constexpr int WARNING_PERCENT = 80;
 
 const char *const worker_rbd_header_keys[WORKER_RBD_HEADER_KEYS] = {"size", "create_timestamp", "parent"};
 
@@ -78,7 +78,7 @@ char *worker_rbd_text_read(const uint8_t *value, size_t size, struct atl_arena *
 /* The snapshots of groups and mirrors begin with a dot. A deleted one with clones is named by a UUID. */
 char *worker_rbd_snapshot_read(const uint8_t *value, size_t size, struct atl_arena *arena)
 {
-    enum { UUID_LENGTH = 36 };
+    constexpr int UUID_LENGTH = 36;
     struct reader reader = {.at = value, .left = size};
     (void)read_number(&reader, 6); /* two versions and the length */
     (void)read_number(&reader, 8); /* the id */
@@ -114,7 +114,7 @@ static const char *find_address(struct json_object *monitor, const char *protoco
 
 static const char *join_addresses(struct json_object *monitors, const char *protocol, struct atl_arena *arena)
 {
-    enum { MONITORS_MAX = 31 }; /* of the kernel */
+    constexpr int MONITORS_MAX = 31; /* of the kernel */
     const char *list = NULL;
     for (size_t i = 0; i < atl_json_length(monitors) && i < MONITORS_MAX; i++) {
         const char *address = find_address(json_object_array_get_idx(monitors, i), protocol);
@@ -169,7 +169,7 @@ Atoll__Storage__V1__WorkerStatus *worker_rbd_judge(const struct worker_rbd_usage
 
 bool worker_rbd_is_full(const char *json, const char *pool)
 {
-    enum { FLAG_FULL = 1 << 1 }; /* for a quota and for a full OSD */
+    constexpr int FLAG_FULL = 1 << 1; /* for a quota and for a full OSD */
     ATL_JSON_AT_EXIT json_object *pools = json_tokener_parse(json);
     return (atl_json_number(atl_json_find(pools, "pool_name", pool), "flags") & FLAG_FULL) != 0;
 }

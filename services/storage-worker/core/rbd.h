@@ -27,7 +27,7 @@ struct worker_rbd_header {
 };
 
 /* The keys that a list needs from the object rbd_header.ID. */
-enum { WORKER_RBD_HEADER_KEYS = 3 };
+constexpr int WORKER_RBD_HEADER_KEYS = 3;
 extern const char *const worker_rbd_header_keys[WORKER_RBD_HEADER_KEYS];
 
 /* Adds one value to the header. Returns false if the value has an unknown encoding. */

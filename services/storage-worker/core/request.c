@@ -10,8 +10,13 @@
 #include "pure/storage/ceph.h"
 #include "pure/storage/worker_error.h"
 
-enum { NAME_BYTES_MAX = 200 };
-enum { VOLUME = 1, SNAPSHOT = 2, TO = 4, SIZE = 8, CHANGES = 16, PIPE = 32 };
+constexpr int NAME_BYTES_MAX = 200;
+constexpr int VOLUME = 1;
+constexpr int SNAPSHOT = 2;
+constexpr int TO = 4;
+constexpr int SIZE = 8;
+constexpr int CHANGES = 16;
+constexpr int PIPE = 32;
 
 /* The fields that each verb needs, and what it does. */
 static const unsigned int verb_needs[ATL_VERBS] = {

@@ -27,7 +27,8 @@ enum {
     MOUNTPOINT,
     COLUMNS
 };
-enum { POOL_BYTES_MAX = 128, WARN_PERCENT = 80 };
+constexpr int POOL_BYTES_MAX = 128;
+constexpr int WARN_PERCENT = 80;
 
 bool worker_zfs_pool_ok(const char *pool)
 {

@@ -51,7 +51,7 @@ Atoll__Storage__V1__WorkerStatus *worker_zfs_judge(const struct worker_datasets 
 /* Returns the GUID in such a line, or 0. */
 uint64_t worker_zfs_read_guid(const char *health);
 
-enum { WORKER_LIO_UNMAPPED = -1 };
+constexpr int WORKER_LIO_UNMAPPED = -1;
 
 struct worker_lio_lun {
     unsigned int number; /* in the portal group */

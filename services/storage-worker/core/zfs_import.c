@@ -9,7 +9,7 @@
 
 #define BY_HAND "import the right one once with zpool import"
 
-enum { LVM_UUID_BYTES = 4 + 32 + 32 };
+constexpr int LVM_UUID_BYTES = 4 + 32 + 32;
 
 /* Also true with a prefix, as drafts and snapshots have it, and with the doubled hyphens of device mapper. */
 static bool names_guest_volume(const char *name)

@@ -5,7 +5,10 @@
 #include "disks/disks.h"
 #include "pure/base/array.h"
 
-enum { NAME = 1, DEVICE = 2, DEVICES = 4, CHANGES = 8 };
+constexpr int NAME = 1;
+constexpr int DEVICE = 2;
+constexpr int DEVICES = 4;
+constexpr int CHANGES = 8;
 
 static const struct action {
     const char *name;

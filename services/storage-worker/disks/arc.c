@@ -10,7 +10,7 @@
 #define PARAMETERS "/sys/module/zfs/parameters"
 #define OPTIONS    "/etc/modprobe.d/zz-atoll-zfs.conf" /* modprobe reads it last */
 
-enum { STATISTICS_MAX_BYTES = 32 << 10 };
+constexpr int STATISTICS_MAX_BYTES = 32 << 10;
 
 /* A line has a name, a type and a value. */
 static uint64_t statistic(const char *text, const char *start)

@@ -15,10 +15,10 @@
 #include "tool/ext4.h"
 #include "tool/unit.h"
 
-#define UNITS             "/etc/systemd/system"
-#define PARTITION_TIMEOUT (30 * ATL_SECOND)
+#define UNITS "/etc/systemd/system"
+constexpr atl_ns PARTITION_TIMEOUT = 30 * ATL_SECOND;
 
-enum { UNIT_MAX_BYTES = 64 << 10 };
+constexpr int UNIT_MAX_BYTES = 64 << 10;
 
 /* `unit` may be NULL. */
 static enum atl_code control_unit(struct worker_disks *disks, enum atl_unit_action action, const char *unit,

@@ -7,7 +7,8 @@
 #include "core/disks/reports.h"
 #include "disks/disks.h"
 
-enum { METADATA_MIN_MIB = 16, METADATA_MAX_MIB = 16000 };
+constexpr int METADATA_MIN_MIB = 16;
+constexpr int METADATA_MAX_MIB = 16000;
 
 /* The report is empty on a node without LVM. */
 static enum atl_code read_report(struct worker_disks *disks, const char *command, const char *columns,

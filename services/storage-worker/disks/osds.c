@@ -10,7 +10,7 @@
 #include "io/fs.h"
 
 #define OSD_FOLDERS "/var/lib/ceph/osd/ceph-"
-enum { CONF_MAX_BYTES = 1 << 20 };
+constexpr int CONF_MAX_BYTES = 1 << 20;
 
 enum atl_code worker_disks_ceph_volumes(struct worker_disks *disks, Atoll__Ceph__V1__Report *ret_report,
                                         struct atl_error *err)

@@ -9,8 +9,8 @@
 #include "pure/base/text.h"
 #include "tool/module.h"
 
-#define REPORT_TIMEOUT (20 * ATL_SECOND)
-enum { TRIES_MAX = 4 };
+constexpr atl_ns REPORT_TIMEOUT = 20 * ATL_SECOND;
+constexpr int TRIES_MAX = 4;
 
 static bool has_zfs(void)
 {

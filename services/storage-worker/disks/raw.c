@@ -10,11 +10,10 @@
 #include "io/fs.h"
 #include "io/wait.h"
 
-enum {
-    EDGE_BYTES = 4 << 20
-}; /* partition tables and the labels of ZFS, LVM and RAID lie this close to the ends */
-#define BUSY_TIMEOUT  (3 * ATL_SECOND)
-#define PROBE_TIMEOUT (30 * ATL_SECOND)
+/* partition tables and the labels of ZFS, LVM and RAID lie this close to the ends */
+constexpr int EDGE_BYTES = 4 << 20;
+constexpr atl_ns BUSY_TIMEOUT = 3 * ATL_SECOND;
+constexpr atl_ns PROBE_TIMEOUT = 30 * ATL_SECOND;
 
 void worker_disks_settle(struct worker_disks *disks)
 {

@@ -13,9 +13,9 @@
 #include "pure/base/text.h"
 #include "pure/storage/smart.h"
 
-#define LSBLK_TIMEOUT  (30 * ATL_SECOND)
-#define SMART_TIMEOUT  (10 * ATL_SECOND)
-#define HEALTH_TIMEOUT (30 * ATL_SECOND) /* for all disks of a list */
+constexpr atl_ns LSBLK_TIMEOUT = 30 * ATL_SECOND;
+constexpr atl_ns SMART_TIMEOUT = 10 * ATL_SECOND;
+constexpr atl_ns HEALTH_TIMEOUT = 30 * ATL_SECOND; /* for all disks of a list */
 
 static const char *resolve(const struct worker_disks *disks, const char *path)
 {

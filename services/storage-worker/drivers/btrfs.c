@@ -25,9 +25,9 @@
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 
-#define IMAGE          "disk.raw"
-#define CHANGE_TIMEOUT (10 * ATL_MINUTE) /* a snapshot first writes the cached data */
-#define BUSY_TIMEOUT   (10 * ATL_SECOND)
+#define IMAGE "disk.raw"
+constexpr atl_ns CHANGE_TIMEOUT = 10 * ATL_MINUTE; /* a snapshot first writes the cached data */
+constexpr atl_ns BUSY_TIMEOUT = 10 * ATL_SECOND;
 
 /* A volume and the folder of its guest. */
 struct place {

@@ -16,7 +16,7 @@
 #include "io/fs.h"
 #include "io/quota.h"
 
-enum { NESTING_MAX = 16 };
+constexpr int NESTING_MAX = 16;
 
 int worker_btrfs_open(int folder, const char *name)
 {

@@ -13,7 +13,7 @@
 
 #define TEMPLATES ".templates"
 
-enum { FREE_PERCENT_MIN = 10 };
+constexpr int FREE_PERCENT_MIN = 10;
 
 /* Other users must not reach the set-id programs in it, nor have made it. */
 static int open_templates(const struct worker_call *call, bool creates)

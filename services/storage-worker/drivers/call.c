@@ -17,7 +17,7 @@
 #include "pure/codec/codec.h"
 #include "pure/formats/lines.h"
 
-#define REPORT_PERIOD ATL_SECOND
+constexpr atl_ns REPORT_PERIOD = ATL_SECOND;
 
 static pthread_mutex_t output_lock = PTHREAD_MUTEX_INITIALIZER;
 static bool has_replied;

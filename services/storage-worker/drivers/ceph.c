@@ -14,8 +14,8 @@
 
 #define OWN_CONF "/etc/ceph/ceph.conf"
 /* Only a new connection notices a revoked key or a changed ceph.conf. */
-#define CONNECTION_LIFE ATL_MINUTE
-enum { KEYRING_MAX_BYTES = 64 << 10 };
+constexpr atl_ns CONNECTION_LIFE = ATL_MINUTE;
+constexpr int KEYRING_MAX_BYTES = 64 << 10;
 
 static struct {
     char *login; /* user, monitors and key */

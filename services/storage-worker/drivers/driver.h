@@ -31,7 +31,7 @@ struct worker_call {
 
 /* The quota of a new copy leaves this much free, because a container writes its host name before it starts.
  */
-enum { WORKER_QUOTA_ROOM_BYTES = 1 << 20 };
+constexpr int WORKER_QUOTA_ROOM_BYTES = 1 << 20;
 
 typedef enum atl_code worker_verb_fn(struct worker_call *call, struct atl_error *err);
 

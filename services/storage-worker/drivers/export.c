@@ -19,8 +19,8 @@
 #include "tool/qemu.h"
 #include "tool/qmp.h"
 
-#define EXPORT_TIMEOUT (30 * ATL_SECOND)
-#define STOP_TIMEOUT   (10 * ATL_SECOND)
+constexpr atl_ns EXPORT_TIMEOUT = 30 * ATL_SECOND;
+constexpr atl_ns STOP_TIMEOUT = 10 * ATL_SECOND;
 
 char *worker_export_path(const struct worker_call *call, const char *volume, const char *snapshot)
 {

@@ -16,13 +16,11 @@
 
 #define LIBISCSI        "libiscsi.so.7"
 #define ISCSI(function) ATL_LAZY(LIBISCSI, iscsi_##function)
-enum {
-    ANSWER_WITHIN_S = 6,
-    ATTENTIONS_MAX = 8,
-    INQUIRY_BYTES = 36,
-    SERIAL_PAGE = 0x80,
-    SERIAL_BYTES = 4 + 255
-};
+constexpr int ANSWER_WITHIN_S = 6;
+constexpr int ATTENTIONS_MAX = 8;
+constexpr int INQUIRY_BYTES = 36;
+constexpr int SERIAL_PAGE = 0x80;
+constexpr int SERIAL_BYTES = 4 + 255;
 
 enum atl_code worker_iscsi_read_portal(const struct worker_call *call, struct worker_portal *ret_portal,
                                        struct atl_error *err)

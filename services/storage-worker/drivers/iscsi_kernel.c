@@ -16,7 +16,9 @@
 #include "pure/base/text.h"
 
 #define MULTIPATH "/sbin/multipath"
-enum { DISCOVERY_PERIOD_S = 60, SECTOR_BYTES = 512, PORTALS_MAX = 16 };
+constexpr int DISCOVERY_PERIOD_S = 60;
+constexpr int SECTOR_BYTES = 512;
+constexpr int PORTALS_MAX = 16;
 
 static enum atl_code run_tool(struct worker_call *call, const char *const *argv, char **ret_output,
                               struct atl_error *err)

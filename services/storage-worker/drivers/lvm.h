@@ -5,7 +5,7 @@
 #include "core/lvs.h"
 #include "drivers/driver.h"
 
-#define WORKER_LVM_REPORT_TIMEOUT (30 * ATL_SECOND)
+constexpr atl_ns WORKER_LVM_REPORT_TIMEOUT = 30 * ATL_SECOND;
 
 /*
  * Runs `lvm` with these words, which end with NULL, on the devices of the storage's volume group. ret_output

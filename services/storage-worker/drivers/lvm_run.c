@@ -13,12 +13,12 @@
 #include "pure/base/foreign.h"
 #include "pure/base/text.h"
 
-enum { LVM_FILE_MAX_BYTES = 1 << 20 };
+constexpr int LVM_FILE_MAX_BYTES = 1 << 20;
 
 /* The limit for a change is long, because a killed lvm can leave a device suspended. */
-#define CHANGE_TIMEOUT (10 * ATL_MINUTE)
+constexpr atl_ns CHANGE_TIMEOUT = 10 * ATL_MINUTE;
 /* The commands of a request share one check of the devices for this time. */
-#define CHECK_LIFE (5 * ATL_SECOND)
+constexpr atl_ns CHECK_LIFE = 5 * ATL_SECOND;
 
 /* The last check of this process. It may serve several requests. */
 static struct {

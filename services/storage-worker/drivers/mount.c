@@ -14,7 +14,8 @@
 #include "io/fs.h"
 #include "pure/base/fnv.h"
 
-enum { CONNECT_WITHIN_S = 3, SOURCE_MAX_BYTES = 4096 };
+constexpr int CONNECT_WITHIN_S = 3;
+constexpr int SOURCE_MAX_BYTES = 4096;
 
 static int connect_to(const struct addrinfo *address)
 {

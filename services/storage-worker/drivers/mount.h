@@ -4,7 +4,7 @@
 
 #include "drivers/driver.h"
 
-#define WORKER_MOUNT_TIMEOUT (20 * ATL_SECOND)
+constexpr atl_ns WORKER_MOUNT_TIMEOUT = 20 * ATL_SECOND;
 
 struct worker_mount {
     const char *source; /* identifies what is mounted */

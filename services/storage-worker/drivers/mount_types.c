@@ -11,8 +11,8 @@
 #include "drivers/mount.h"
 #include "pure/base/foreign.h"
 
-#define SCAN_TIMEOUT (15 * ATL_SECOND)
-#define CEPH_FUSE    "/usr/bin/ceph-fuse"
+constexpr atl_ns SCAN_TIMEOUT = 15 * ATL_SECOND;
+#define CEPH_FUSE "/usr/bin/ceph-fuse"
 
 static const char *in_brackets(const struct worker_call *call, const char *server)
 {
@@ -58,7 +58,7 @@ static enum atl_code run_mount_nfs(struct worker_call *call, const char *options
 /* Reads a new file back from the server. An export that takes no file cannot be tested. */
 static bool returns_wrong_bytes(const struct worker_call *call)
 {
-    enum { SAMPLE_BYTES = 4096 };
+    constexpr int SAMPLE_BYTES = 4096;
     alignas(SAMPLE_BYTES) char written[SAMPLE_BYTES];
     alignas(SAMPLE_BYTES) char returned[SAMPLE_BYTES];
     char *path = atl_arena_format(call->arena, "%s/.atoll-probe-XXXXXX", call->settings->path);

@@ -10,7 +10,8 @@
 #include "io/wait.h"
 
 #define BASE_SNAPSHOT "__base__"
-enum { SNAPSHOTS_MAX = 4096, WATCHERS_MAX = 16 };
+constexpr int SNAPSHOTS_MAX = 4096;
+constexpr int WATCHERS_MAX = 16;
 
 /* --- status --- */
 

@@ -11,7 +11,9 @@
 #include "pure/base/text.h"
 
 #define ATTRIBUTE_PREFIX "atoll.node."
-enum { CLIENTS_MAX = 64, NODES_MAX = 256, ID_BYTES_MAX = 128 };
+constexpr int CLIENTS_MAX = 64;
+constexpr int NODES_MAX = 256;
+constexpr int ID_BYTES_MAX = 128;
 
 struct survey {
     const char *header; /* NULL: the image has the old format */

@@ -8,7 +8,9 @@
 #include "drivers/export.h"
 #include "pure/base/text.h"
 
-enum { WINDOW = 256, HEADER_KEYS_MAX = 256, SNAPSHOTS_MAX = 4096 };
+constexpr int WINDOW = 256;
+constexpr int HEADER_KEYS_MAX = 256;
+constexpr int SNAPSHOTS_MAX = 4096;
 
 static Atoll__Storage__V1__WorkerVolume *add_image(struct worker_call *call, const char *name,
                                                    rbd_image_t image)

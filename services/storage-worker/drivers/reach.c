@@ -7,7 +7,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/text.h"
 
-enum { LAYERS_MAX = 16 };
+constexpr int LAYERS_MAX = 16;
 
 static enum worker_reach read_link(const struct worker_call *call, const char *path, const char *folder)
 {

@@ -6,8 +6,8 @@
 #include "io/lock.h"
 #include "io/wait.h"
 
-#define STATUS_LOCK_TIMEOUT (8 * ATL_SECOND)
-#define VOLUME_LOCK_TIMEOUT (30 * ATL_SECOND)
+constexpr atl_ns STATUS_LOCK_TIMEOUT = 8 * ATL_SECOND;
+constexpr atl_ns VOLUME_LOCK_TIMEOUT = 30 * ATL_SECOND;
 
 enum atl_code worker_run_locked(struct worker_call *call, const char *storage, const char *volume,
                                 worker_verb_fn *fn, struct atl_error *err)

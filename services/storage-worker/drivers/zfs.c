@@ -8,11 +8,11 @@
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 
-#define BASE           "__base__"
-#define CHANGE_TIMEOUT (10 * ATL_MINUTE)
-#define BUSY_TIMEOUT   (10 * ATL_SECOND) /* udev opens each new zvol */
+#define BASE "__base__"
+constexpr atl_ns CHANGE_TIMEOUT = 10 * ATL_MINUTE;
+constexpr atl_ns BUSY_TIMEOUT = 10 * ATL_SECOND; /* udev opens each new zvol */
 
-enum { MIB = 1 << 20 };
+constexpr int MIB = 1 << 20;
 
 enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
                              struct atl_error *err)

@@ -9,7 +9,7 @@
 #include "drivers/driver.h"
 #include "tool/disk.h"
 
-#define WORKER_ZFS_REPORT_TIMEOUT ATL_MINUTE
+constexpr atl_ns WORKER_ZFS_REPORT_TIMEOUT = ATL_MINUTE;
 
 /* Runs a program on the machine that has the pool. Repeats it for a while if a dataset is busy. Errors:
  * LIMIT, CONFLICT, EXISTS, ABSENT, IO. */

@@ -18,7 +18,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { STACK_MAX = 8 };
+constexpr int STACK_MAX = 8;
 
 struct words {
     const char **items; /* ends with NULL */

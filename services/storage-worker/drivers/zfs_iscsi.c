@@ -10,11 +10,11 @@
 #include "pure/base/buf.h"
 #include "pure/base/fnv.h"
 
-#define TARGET_TIMEOUT (5 * ATL_MINUTE)
+constexpr atl_ns TARGET_TIMEOUT = 5 * ATL_MINUTE;
 
-enum { ANY_LUN = -1 };
+constexpr int ANY_LUN = -1;
 /* By default, sshd allows ten sessions on a connection, and drops logins at random while ten are pending. */
-enum { SESSIONS_MAX = 8 };
+constexpr int SESSIONS_MAX = 8;
 
 /* --- the server --- */
 

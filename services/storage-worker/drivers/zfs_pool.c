@@ -14,9 +14,9 @@
 #include "pure/base/foreign.h"
 #include "pure/formats/lines.h"
 
-enum { NAME_BYTES = 256 };
-#define BLKZNAME     _IOR(0x12, 125, char[NAME_BYTES])
-#define LINK_TIMEOUT ATL_MINUTE
+constexpr int NAME_BYTES = 256;
+#define BLKZNAME _IOR(0x12, 125, char[NAME_BYTES])
+constexpr atl_ns LINK_TIMEOUT = ATL_MINUTE;
 
 /* The state of the key is "available", "unavailable", or "-" for a dataset without encryption. */
 static enum atl_code read_key_status(struct worker_call *call, const char *dataset, const char **ret_status,

@@ -8,7 +8,7 @@
 #include "pure/base/array.h"
 #include "pure/base/upid.h"
 
-enum { DAY = 86400 };
+constexpr int DAY = 86400;
 
 Atoll__Backup__V1__JobState *backup_job_state_read(const void *bytes, size_t size, struct atl_arena *arena)
 {

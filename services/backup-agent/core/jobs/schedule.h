@@ -12,7 +12,7 @@
 #include "core/jobs/selection.h"
 #include "pure/formats/calendar.h"
 
-enum { BACKUP_GRACE_SECONDS = 600 }; /* a run that has not started after this time is missed */
+constexpr int BACKUP_GRACE_SECONDS = 600; /* a run that has not started after this time is missed */
 
 struct backup_schedule {
     const Atoll__Backup__V1__JobEntry *job;

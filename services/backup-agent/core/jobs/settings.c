@@ -11,7 +11,9 @@
 #include "pure/formats/lines.h"
 #include "pure/storage/retention.h"
 
-enum { THREADS_MAX = 256, WAIT_MINUTES_MAX = 1000000, PATTERNS_MAX = 256 };
+constexpr int THREADS_MAX = 256;
+constexpr int WAIT_MINUTES_MAX = 1000000;
+constexpr int PATTERNS_MAX = 256;
 
 static const struct atl_message *const table = &atl_msg_backup_v1_VzdumpSettings;
 

@@ -9,11 +9,9 @@
 
 #include "pure/access/acl.h"
 
-enum {
-    BACKUP_RUNS_MAX = 64,      /* tasks of one type that run at once */
-    BACKUP_PLACES = 128,       /* the others remember the users of ended tasks */
-    BACKUP_USER_RUNS_MAX = 16, /* unfinished tasks of a user without Sys.Modify */
-};
+constexpr int BACKUP_RUNS_MAX = 64;      /* tasks of one type that run at once */
+constexpr int BACKUP_PLACES = 128;       /* the others remember the users of ended tasks */
+constexpr int BACKUP_USER_RUNS_MAX = 16; /* unfinished tasks of a user without Sys.Modify */
 
 enum backup_place_state {
     BACKUP_PLACE_ENDED,

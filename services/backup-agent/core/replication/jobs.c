@@ -8,7 +8,10 @@
 #include "pure/base/array.h"
 #include "pure/base/backoff.h"
 
-enum { RETRY_FIRST_S = 60, RETRY_MAX_S = 1800, CLOCK_STEP_S = 60, DIGITS_MAX = 9 };
+constexpr int RETRY_FIRST_S = 60;
+constexpr int RETRY_MAX_S = 1800;
+constexpr int CLOCK_STEP_S = 60;
+constexpr int DIGITS_MAX = 9;
 
 static bool has_target(const struct atl_section *section)
 {
@@ -201,7 +204,8 @@ bool backup_replication_next(const struct backup_replication_job *job,
 int64_t backup_replication_max_age_s(const struct backup_replication_job *job, int64_t since,
                                      atl_zone_fn *zone)
 {
-    enum { MISSED_RUNS = 4, LEAST_S = 3600 };
+    constexpr int MISSED_RUNS = 4;
+    constexpr int LEAST_S = 3600;
     struct atl_calendar calendar;
     int64_t at = since;
     if (atl_calendar_parse(job->section->settings->schedule ?: BACKUP_REPLICATION_SCHEDULE, &calendar,

@@ -11,9 +11,11 @@
 #include "pure/base/text.h"
 #include "pure/formats/url.h"
 
-#define FIRST_PAUSE (250 * ATL_MS)
+constexpr atl_ns FIRST_PAUSE = 250 * ATL_MS;
 
-enum { LONGEST_PAUSE_S = 30, WORD_LENGTH_MAX = 1024, SECONDS_LENGTH = 19 };
+constexpr int LONGEST_PAUSE_S = 30;
+constexpr int WORD_LENGTH_MAX = 1024;
+constexpr int SECONDS_LENGTH = 19;
 
 const char *backup_s3_word(const char *text, struct atl_arena *arena)
 {
@@ -109,7 +111,7 @@ enum atl_code backup_s3_read_page(const struct atl_xml *top, bool has_versions, 
 }
 
 #define SKEWED "RequestTimeTooSkewed"
-enum { SKEW_S = 300 }; /* providers allow 15 minutes, and some only 5 */
+constexpr int SKEW_S = 300; /* providers allow 15 minutes, and some only 5 */
 
 /* The first row that fits decides. A 404 without a known word may come from a proxy, so it is not ABSENT. */
 static const struct failure {

@@ -11,7 +11,7 @@
 #define BACKUP_S3_OWNER     ".in-use"
 #define BACKUP_S3_NAMESPACE ".namespace"
 
-enum { BACKUP_S3_KEY_SIZE = 640 };
+constexpr int BACKUP_S3_KEY_SIZE = 640;
 
 struct backup_s3_key {
     char text[BACKUP_S3_KEY_SIZE];

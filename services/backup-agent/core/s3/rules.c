@@ -11,7 +11,9 @@
 #include "pure/formats/ip.h"
 
 /* A provider refuses a date that has passed when the request arrives. */
-enum { LOCK_DAY_S = 86400, GENERATION_DAYS_DEFAULT = 10, LOCK_MARGIN_S = 10 };
+constexpr int LOCK_DAY_S = 86400;
+constexpr int GENERATION_DAYS_DEFAULT = 10;
+constexpr int LOCK_MARGIN_S = 10;
 
 Atoll__Datastore__V1__Account *backup_s3_find_account(const Atoll__Datastore__V1__StoresFile *file,
                                                       const char *id)

@@ -16,7 +16,10 @@
 #define BUCKET_MARK "{{bucket}}."
 #define REGION_MARK "{{region}}"
 
-enum { HTTPS_PORT = 443, MD5_BYTES = 16, SHA256_BYTES = 32, DATE_LENGTH = 8 };
+constexpr int HTTPS_PORT = 443;
+constexpr int MD5_BYTES = 16;
+constexpr int SHA256_BYTES = 32;
+constexpr int DATE_LENGTH = 8;
 
 struct pairs {
     struct backup_s3_pair items[BACKUP_S3_PAIRS_MAX + 3];

@@ -5,7 +5,7 @@
 #include "atoll/datastore/v1/server.pb-c.h"
 #include "pure/base/arena.h"
 
-enum { BACKUP_S3_PAIRS_MAX = 6 };
+constexpr int BACKUP_S3_PAIRS_MAX = 6;
 
 struct backup_s3_pair {
     const char *name;

@@ -7,7 +7,7 @@
 
 #include "pure/base/text.h"
 
-enum { MATCH_STEPS_MAX = 100000 };
+constexpr int MATCH_STEPS_MAX = 100000;
 
 static bool take_prefix(const char **text, const char *prefix)
 {

@@ -11,7 +11,7 @@
 #include "pure/formats/json_strict.h"
 #include "pure/formats/url.h"
 
-enum { JSON_DEPTH_MAX = 4 };
+constexpr int JSON_DEPTH_MAX = 4;
 
 void backup_request_done(struct backup_request *request)
 {

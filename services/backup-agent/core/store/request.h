@@ -6,7 +6,7 @@
 #include "http/core/head.h"
 #include "pure/base/arena.h"
 
-enum { BACKUP_PARAMS_BYTES_MAX = 2 << 20 };
+constexpr int BACKUP_PARAMS_BYTES_MAX = 2 << 20;
 
 struct json_object;
 

@@ -15,7 +15,7 @@
 #include "pure/config/collection.h"
 #include "pure/storage/retention.h"
 
-enum { STORES_MAX = 64 };
+constexpr int STORES_MAX = 64;
 
 Atoll__Datastore__V1__Store *backup_find_store(const Atoll__Datastore__V1__StoresFile *file, const char *name)
 {

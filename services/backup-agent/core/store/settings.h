@@ -8,7 +8,7 @@
 
 struct atl_arena;
 
-enum { BACKUP_STORES_BYTES_MAX = 16 << 20 };
+constexpr int BACKUP_STORES_BYTES_MAX = 16 << 20;
 
 /* Gives each entry of the file its settings, if it has none. */
 void backup_fill_stores(Atoll__Datastore__V1__StoresFile *file, struct atl_arena *arena);

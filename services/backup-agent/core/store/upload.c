@@ -8,7 +8,7 @@
 #include "backup/format/blob.h"
 #include "pure/base/array.h"
 
-enum { ENTRIES_MAX = 2 * ATL_PBS_INDEX_COUNT_MAX };
+constexpr int ENTRIES_MAX = 2 * ATL_PBS_INDEX_COUNT_MAX;
 
 void backup_upload_done(struct backup_upload *upload)
 {

@@ -7,7 +7,7 @@
 #include "backup/format/manifest.h"
 #include "core/store/request.h"
 
-enum { BACKUP_OPEN_INDEXES_MAX = 256 };
+constexpr int BACKUP_OPEN_INDEXES_MAX = 256;
 
 struct backup_open_index {
     char name[ATL_PBS_NAME_SIZE];

@@ -5,7 +5,7 @@
 #include "browse.h"
 #include "io/process.h"
 
-#define UNPACK_TIME (24 * ATL_HOUR)
+constexpr atl_ns UNPACK_TIME = 24 * ATL_HOUR;
 
 bool backup_browse_is_tar(const struct backup_browse *browse)
 {

@@ -9,7 +9,7 @@
 #include "backup/vma_image.h"
 #include "listing.h"
 
-enum { BACKUP_BROWSE_DISKS_MAX = 100 };
+constexpr int BACKUP_BROWSE_DISKS_MAX = 100;
 
 /* The descriptors that only root can open. -1: none. */
 struct backup_browse_files {

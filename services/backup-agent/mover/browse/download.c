@@ -13,7 +13,8 @@
 #include "io/fs.h"
 #include "pure/base/array.h"
 
-enum { PIECE_BYTES = 65536, LINKS_MAX_BYTES = 256 << 20 };
+constexpr int PIECE_BYTES = 65536;
+constexpr int LINKS_MAX_BYTES = 256 << 20;
 
 struct link {
     const char *target; /* first, so that links compare like texts */

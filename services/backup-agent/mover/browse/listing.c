@@ -9,7 +9,8 @@
 #include "pure/base/text.h"
 #include "pure/formats/utf8.h"
 
-enum { REPLY_MAX_BYTES = 12 << 20, ROW_BYTES = 40 };
+constexpr int REPLY_MAX_BYTES = 12 << 20;
+constexpr int ROW_BYTES = 40;
 
 static char *decode_base64(const char *text, struct atl_arena *arena)
 {

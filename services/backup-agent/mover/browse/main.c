@@ -26,10 +26,12 @@
 #include "pure/base/text.h"
 #include "stream/console.h"
 
-#define CONNECT_TIME (30 * ATL_SECOND)
-#define WRITE_TIME   (10 * ATL_MINUTE)
+constexpr atl_ns CONNECT_TIME = 30 * ATL_SECOND;
+constexpr atl_ns WRITE_TIME = 10 * ATL_MINUTE;
 
-enum { CONTROL_FD = 3, REQUEST_MAX_BYTES = 1 << 20, RELEASE_AFTER_MS = 5000 };
+constexpr int CONTROL_FD = 3;
+constexpr int REQUEST_MAX_BYTES = 1 << 20;
+constexpr int RELEASE_AFTER_MS = 5000;
 
 static struct backup_browse browse = {.files = {-1, -1, -1, -1, -1}, .lock = PTHREAD_MUTEX_INITIALIZER};
 

@@ -3,7 +3,7 @@
 
 #include "browse.h"
 
-enum { PIECE_BYTES = 256 << 10 };
+constexpr int PIECE_BYTES = 256 << 10;
 
 struct stream {
     struct backup_browse *browse;

@@ -7,7 +7,7 @@
 #include "browse.h"
 #include "pure/base/array.h"
 
-enum { INDEX_MAX_BYTES = 1 << 30 };
+constexpr int INDEX_MAX_BYTES = 1 << 30;
 
 struct member {
     const char *path;

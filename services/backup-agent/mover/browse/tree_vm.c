@@ -10,13 +10,11 @@
 #include "io/random.h"
 #include "io/thread.h"
 
-enum {
-    MARK_BYTES = 64,
-    TAIL_BYTES = MARK_BYTES + 1, /* the mark, and a digit for the status */
-    PIECE_BYTES = 65536,
-    LISTING_MAX_BYTES = 16 << 20,
-    SILENCE_MS = 600000,
-};
+constexpr int MARK_BYTES = 64;
+constexpr int TAIL_BYTES = MARK_BYTES + 1; /* the mark, and a digit for the status */
+constexpr int PIECE_BYTES = 65536;
+constexpr int LISTING_MAX_BYTES = 16 << 20;
+constexpr int SILENCE_MS = 600000;
 
 /* One request. Its answer ends with a random mark, which no file can contain. */
 struct exchange {

@@ -18,7 +18,7 @@
 #include "io/thread.h"
 #include "vm_scripts.h"
 
-enum { LOG_BYTES = 65536 };
+constexpr int LOG_BYTES = 65536;
 
 struct disk {
     struct backup_browse *browse;

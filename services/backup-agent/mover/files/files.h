@@ -18,7 +18,8 @@
 #define BACKUP_FILES_STAMPS                                                                                  \
     "root.stamps.didx" /* key records: stamp -> payload offset; only Atoll reads them */
 
-enum { BACKUP_FILES_BUFFER_BYTES = 1 << 20, BACKUP_FILES_TEXT_MAX = 512 << 10 };
+constexpr int BACKUP_FILES_BUFFER_BYTES = 1 << 20;
+constexpr int BACKUP_FILES_TEXT_MAX = 512 << 10;
 
 /* --- archive.c: tar archives --- */
 

@@ -18,7 +18,9 @@
 #include "io/fs.h"
 #include "pure/codec/codec.h"
 
-enum { JOB_BYTES_MAX = 4 << 20, NOBODY = 65534, FIRST_FD = 3 };
+constexpr int JOB_BYTES_MAX = 4 << 20;
+constexpr int NOBODY = 65534;
+constexpr int FIRST_FD = 3;
 
 static enum atl_code drop_privileges(struct atl_error *err)
 {

@@ -7,7 +7,7 @@
 #include "files.h"
 
 enum { ARCHIVE, PAYLOAD, STAMPS, CATALOG, STREAMS };
-enum { SMALL_CHUNK_BYTES = 512 << 10 };
+constexpr int SMALL_CHUNK_BYTES = 512 << 10;
 
 struct write_op {
     struct atl_pbs_backup *backup;

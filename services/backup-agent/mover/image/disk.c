@@ -18,7 +18,10 @@
 #include "image.h"
 #include "io/fs.h"
 
-enum { RANGE_MAX = 1 << 30, SPARSE_BLOCK = 65536, VIEW_CLUSTER = 65536, REPLY_WAIT_MS = 5 };
+constexpr int RANGE_MAX = 1 << 30;
+constexpr int SPARSE_BLOCK = 65536;
+constexpr int VIEW_CLUSTER = 65536;
+constexpr int REPLY_WAIT_MS = 5;
 
 static alignas(ATL_FS_ALIGNMENT) const uint8_t zeros[SPARSE_BLOCK];
 static pthread_mutex_t nbd_lock = PTHREAD_MUTEX_INITIALIZER;

@@ -8,7 +8,8 @@
 
 #define BACKUP_IMAGE_CONFIG   "qemu-server.conf"
 #define BACKUP_IMAGE_FIREWALL "qemu-server.fw"
-enum { BACKUP_IMAGE_CHUNK = 4 << 20, BACKUP_IMAGE_TEXT_MAX = 512 << 10 };
+constexpr int BACKUP_IMAGE_CHUNK = 4 << 20;
+constexpr int BACKUP_IMAGE_TEXT_MAX = 512 << 10;
 
 struct nbd_handle;
 

@@ -21,7 +21,8 @@
 #include "pure/codec/codec.h"
 #include "pure/codec/pack.h"
 
-enum { JOB_MAX = 4 << 20, NEW_ARCHIVE_FD = 3 };
+constexpr int JOB_MAX = 4 << 20;
+constexpr int NEW_ARCHIVE_FD = 3;
 
 static bool is_action(const struct backup_image_job *job, const char *action)
 {
@@ -48,7 +49,10 @@ static enum atl_code open_archive(struct backup_image_job *job, struct atl_error
 /* ionice: 0 to 7 in the class best-effort, or 8 for the class idle. Most I/O schedulers ignore it. */
 static void set_io_priority(uint32_t ionice)
 {
-    enum { WHO_PROCESS = 1, CLASS_SHIFT = 13, BEST_EFFORT = 2, IDLE = 3 };
+    constexpr int WHO_PROCESS = 1;
+    constexpr int CLASS_SHIFT = 13;
+    constexpr int BEST_EFFORT = 2;
+    constexpr int IDLE = 3;
     (void)syscall(SYS_ioprio_set, WHO_PROCESS, 0,
                   ionice < 8 ? BEST_EFFORT << CLASS_SHIFT | (int)ionice : IDLE << CLASS_SHIFT);
 }

@@ -8,7 +8,8 @@
 #include "image.h"
 #include "io/fs.h"
 
-enum { PIPE_BYTES = 1 << 20, ERRORS_MAX = 4096 };
+constexpr int PIPE_BYTES = 1 << 20;
+constexpr int ERRORS_MAX = 4096;
 
 static void on_ended(const struct atl_process_end *end, void *user)
 {

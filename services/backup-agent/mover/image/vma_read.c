@@ -106,7 +106,7 @@ static enum atl_code write_run(const struct run *run, struct atl_error *err)
 static enum atl_code write_extent(const struct reader *reader, const struct atl_vma_extent *extent,
                                   const uint8_t *data, struct atl_error *err)
 {
-    enum { BLOCKS = ATL_VMA_CLUSTER / ATL_VMA_BLOCK };
+    constexpr int BLOCKS = ATL_VMA_CLUSTER / ATL_VMA_BLOCK;
     struct run run = {0};
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < extent->count * BLOCKS; i++) {

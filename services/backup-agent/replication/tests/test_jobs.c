@@ -4,7 +4,7 @@
 #include "atoll/replication/v1/replication.msg.h"
 #include "core/replication/jobs.h"
 
-enum { NOON = 1700049600 }; /* 12:00 UTC */
+constexpr int NOON = 1700049600; /* 12:00 UTC */
 
 static const char text[] = "local: 101-10\n\ttarget n3\n\tschedule */1\n\tsource n1\n\n"
                            "local: 101-2\n\ttarget n2\n\trate 10\n\tsource n1\n\n"

@@ -14,7 +14,10 @@
 #include "store/data/files.h"
 
 /* Beyond SINGLE_SYNCS_MAX files, one flush of the whole file system is faster than one for each file. */
-enum { SINGLE_SYNCS_MAX = 128, BAD_COPIES = 10, PATH_SIZE = 192, LARGE_CHUNK_BYTES = 512 << 10 };
+constexpr int SINGLE_SYNCS_MAX = 128;
+constexpr int BAD_COPIES = 10;
+constexpr int PATH_SIZE = 192;
+constexpr int LARGE_CHUNK_BYTES = 512 << 10;
 
 struct folder {
     int fd; /* .chunks */

@@ -9,7 +9,8 @@
 
 #include "backup/format/key.h"
 
-enum { BACKUP_CHUNK_PREFIXES = 65536, BACKUP_CHUNK_GOOD = -1 };
+constexpr int BACKUP_CHUNK_PREFIXES = 65536;
+constexpr int BACKUP_CHUNK_GOOD = -1;
 
 struct backup_digests {
     struct atl_pbs_digest *items;

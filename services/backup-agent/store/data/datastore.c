@@ -65,7 +65,7 @@ void backup_store_note_garbage(const struct backup_store *store)
 Atoll__Datastore__V1__Store *backup_store_read_bucket_status(const struct backup_store *store,
                                                              struct atl_arena *arena)
 {
-    enum { STATUS_BYTES_MAX = 4096 };
+    constexpr int STATUS_BYTES_MAX = 4096;
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     if (backup_file_read(store->fd, ".atoll/" BACKUP_S3_STATUS, STATUS_BYTES_MAX, &bytes, NULL) != ATL_OK)
         return NULL;

@@ -23,7 +23,8 @@
 #define BACKUP_S3_STATUS  "s3-status"        /* in .atoll of a store in a bucket: a packed Store */
 
 /* A session that has just ended may hold its locks for a moment longer. */
-enum { BACKUP_LOCK_WAIT_MS = 3000, BACKUP_NOTES_BYTES_MAX = 65536 };
+constexpr int BACKUP_LOCK_WAIT_MS = 3000;
+constexpr int BACKUP_NOTES_BYTES_MAX = 65536;
 
 /* An embedded value. All zero may be passed to _done. */
 struct backup_store {
@@ -152,7 +153,7 @@ ATL_MUST_CHECK enum atl_code backup_snapshot_remove(const struct backup_store *s
                                                     const struct backup_ref *ref, struct atl_error *err);
 
 /* Fills ret_name with a name that no other session or trash folder has. */
-enum { BACKUP_UNIQUE_NAME_SIZE = ATL_PBS_DIGEST_TEXT_SIZE };
+constexpr int BACKUP_UNIQUE_NAME_SIZE = ATL_PBS_DIGEST_TEXT_SIZE;
 void backup_unique_name(char ret_name[BACKUP_UNIQUE_NAME_SIZE]);
 
 #endif

@@ -11,7 +11,7 @@
 #include "io/lock.h"
 #include "io/wait.h"
 
-enum { LOCK_STEP_MS = 10 };
+constexpr int LOCK_STEP_MS = 10;
 
 enum atl_code backup_fail_errno(struct atl_error *err, const char *verb, const char *path)
 {

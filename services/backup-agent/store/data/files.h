@@ -5,7 +5,8 @@
 #include "io/fs.h"
 #include "pure/access/acl.h"
 
-enum { BACKUP_FOLDER_MODE = 0750, BACKUP_FILE_MODE = 0640 };
+constexpr int BACKUP_FOLDER_MODE = 0750;
+constexpr int BACKUP_FILE_MODE = 0640;
 
 /* Converts errno: ABSENT for ENOENT, else IO. The text is "cannot VERB 'PATH': CAUSE". */
 enum atl_code backup_fail_errno(struct atl_error *err, const char *verb, const char *path);

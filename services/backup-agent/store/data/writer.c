@@ -13,8 +13,12 @@
 #include "core/store/marks.h"
 #include "pure/base/upid.h"
 
-enum { STAGED_MAX = 4096, GROUP_ATTEMPTS = 3 };
-enum { CHUNK_PINNED = 1, CHUNK_TAKEN = 2, CHUNK_USED = 4, CHUNK_FOUND = 8 };
+constexpr int STAGED_MAX = 4096;
+constexpr int GROUP_ATTEMPTS = 3;
+constexpr int CHUNK_PINNED = 1;
+constexpr int CHUNK_TAKEN = 2;
+constexpr int CHUNK_USED = 4;
+constexpr int CHUNK_FOUND = 8;
 
 struct backup_writer {
     const struct backup_store *store;

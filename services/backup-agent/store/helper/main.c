@@ -10,7 +10,7 @@
 #include "store/server/server.h"
 #include "store/state.h"
 
-enum { CONNECTION_FD = 3 };
+constexpr int CONNECTION_FD = 3;
 
 static const char usage[] =
     "usage: atoll-backup-store gc FOLDER        remove the chunks that no snapshot uses\n"

@@ -10,7 +10,7 @@
 #include "store/state.h"
 #include "store/sync/sync.h"
 
-enum { ANY_VMID = 100 };
+constexpr int ANY_VMID = 100;
 
 static enum atl_code change_owner(const struct backup_work *work,
                                   const Atoll__Datastore__V1__ChangeOwnerRequest *params,

@@ -18,8 +18,13 @@
 #include "pure/formats/base64.h"
 #include "pure/formats/url.h"
 
-enum { WIDTH_DEFAULT = 8, WIDTH_MAX = 64, PATIENT_TRIES = 10, IMPATIENT_TRIES = 2 };
-enum { PAGES_MAX = 1 << 18, VERSIONS_MAX = 1 << 25, FAILURE_BYTES_MAX = 1 << 16 };
+constexpr int WIDTH_DEFAULT = 8;
+constexpr int WIDTH_MAX = 64;
+constexpr int PATIENT_TRIES = 10;
+constexpr int IMPATIENT_TRIES = 2;
+constexpr int PAGES_MAX = 1 << 18;
+constexpr int VERSIONS_MAX = 1 << 25;
+constexpr int FAILURE_BYTES_MAX = 1 << 16;
 
 struct backup_s3 {
     struct backup_s3_options options;

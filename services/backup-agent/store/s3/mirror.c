@@ -11,7 +11,7 @@
 /* A reader's file in the folder of an intact snapshot. It names the version of the manifest. */
 #define STAMP ".s3-version"
 
-enum { STAMP_BYTES_MAX = 8192 };
+constexpr int STAMP_BYTES_MAX = 8192;
 
 static bool is_damage(enum atl_code code)
 {

@@ -9,7 +9,8 @@
 #include "task/task.h"
 
 /* The lock is longer than the difference of clocks that providers accept. */
-enum { PROBE_LOCK_S = 20 * 60, SMALL_OBJECT_BYTES = 4096 };
+constexpr int PROBE_LOCK_S = 20 * 60;
+constexpr int SMALL_OBJECT_BYTES = 4096;
 
 struct probe {
     struct backup_s3 *s3;

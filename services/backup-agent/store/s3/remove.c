@@ -7,7 +7,7 @@
 #include "store/s3/bucket.h"
 
 /* The collection checks the owner before each batch. */
-enum { DELETIONS_PER_BATCH = 1000 };
+constexpr int DELETIONS_PER_BATCH = 1000;
 
 static enum atl_code fail_locked(int64_t until, struct atl_error *err)
 {

@@ -11,7 +11,8 @@
 #include "store/state.h"
 #include "task/wait.h"
 
-enum { IDENTITY_BYTES_MAX = 512, TURN_STEP_MS = 200 };
+constexpr int IDENTITY_BYTES_MAX = 512;
+constexpr int TURN_STEP_MS = 200;
 
 #define BUCKET_AT_EXIT ATL_CLEANUP(bucket_done)
 static void bucket_done(struct backup_bucket *bucket)

@@ -11,7 +11,7 @@
 #include "store/s3/bucket.h"
 
 /* One thread at a time reads and hashes a group. With more cores, the threads are faster each by itself. */
-enum { GROUP_CORES_MAX = 4 };
+constexpr int GROUP_CORES_MAX = 4;
 
 /* New chunks that were read together, so that the vector lanes can hash them at once. */
 struct chunk_group {

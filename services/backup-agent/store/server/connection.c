@@ -13,11 +13,13 @@
 #include "store/server/exchange.h"
 #include "store/state.h"
 
-#define STRANGER_TIMEOUT (30 * ATL_SECOND) /* from the connection to the end of the first request's head */
-#define REQUEST_TIMEOUT  (2 * ATL_MINUTE)
-#define TRANSFER_TIMEOUT (30 * ATL_MINUTE)
+constexpr atl_ns STRANGER_TIMEOUT =
+    30 * ATL_SECOND; /* from the connection to the end of the first request's head */
+constexpr atl_ns REQUEST_TIMEOUT = 2 * ATL_MINUTE;
+constexpr atl_ns TRANSFER_TIMEOUT = 30 * ATL_MINUTE;
 
-enum { LOGIN_BYTES_MAX = 16384, LARGE_ALLOCATION = 32 << 20 };
+constexpr int LOGIN_BYTES_MAX = 16384;
+constexpr int LARGE_ALLOCATION = 32 << 20;
 
 static enum atl_code read_body(struct backup_connection *connection, struct backup_call *call,
                                size_t max_bytes, bool is_data)

@@ -1,10 +1,10 @@
 /* The requests of a session. This thread talks to the client; others check, write and read the chunks. */
 #include "store/server/exchange.h"
 
-#define WRITE_TIMEOUT (30 * ATL_MINUTE)
-#define PING_PERIOD   (5 * ATL_SECOND)
+constexpr atl_ns WRITE_TIMEOUT = 30 * ATL_MINUTE;
+constexpr atl_ns PING_PERIOD = 5 * ATL_SECOND;
 
-enum { JOBS_MAX = 2 * BACKUP_THREADS_MAX };
+constexpr int JOBS_MAX = 2 * BACKUP_THREADS_MAX;
 
 static void move_chunk(struct atl_pool_job *pool_job)
 {

@@ -8,9 +8,10 @@
 #include "pure/base/text.h"
 
 /* A client that reuses unchanged data, or that serves a guest in a live restore, is silent for long. */
-#define SILENCE_TIMEOUT (24 * ATL_HOUR)
+constexpr atl_ns SILENCE_TIMEOUT = 24 * ATL_HOUR;
 
-enum { BUFFERED_BYTES_MAX = 512 << 20, SPARE_BYTES_MIN = 1 << 20 };
+constexpr int BUFFERED_BYTES_MAX = 512 << 20;
+constexpr int SPARE_BYTES_MIN = 1 << 20;
 
 static const struct atl_http_header no_sniffing = {"x-content-type-options", "nosniff"};
 

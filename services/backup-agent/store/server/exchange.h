@@ -10,7 +10,7 @@
 #include "store/server/server.h"
 #include "store/work/work.h"
 
-enum { BACKUP_SPARE_BUFFERS = 2 * BACKUP_THREADS_MAX };
+constexpr int BACKUP_SPARE_BUFFERS = 2 * BACKUP_THREADS_MAX;
 
 /* A call on its way through the server. It lives until both the server and the store have let go of it. */
 struct backup_exchange {

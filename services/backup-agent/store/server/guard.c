@@ -12,7 +12,7 @@
 #include "io/thread.h"
 #include "store/server/server.h"
 
-enum { CHECK_PERIOD_MS = 2000 };
+constexpr int CHECK_PERIOD_MS = 2000;
 
 struct backup_guard {
     const struct backup_access *access;

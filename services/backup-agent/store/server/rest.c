@@ -7,7 +7,7 @@
 #include "service/service.h"
 #include "store/server/server.h"
 
-enum { LOG_LINES_DEFAULT = 50 };
+constexpr int LOG_LINES_DEFAULT = 50;
 
 void backup_json_text(struct json_object *object, const char *name, const char *text)
 {

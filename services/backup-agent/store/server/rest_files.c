@@ -8,7 +8,7 @@
 #include "mover/browse/browse.h"
 #include "store/server/server.h"
 
-enum { PIECE_BYTES = 1 << 20 };
+constexpr int PIECE_BYTES = 1 << 20;
 
 struct content {
     struct backup_access *access;

@@ -10,7 +10,8 @@
 #include "store/server/server.h"
 #include "task/task.h"
 
-enum { GC_STATUS_BYTES_MAX = 4096, TASKS_DEFAULT = 50 };
+constexpr int GC_STATUS_BYTES_MAX = 4096;
+constexpr int TASKS_DEFAULT = 50;
 
 /* --- one store --- */
 

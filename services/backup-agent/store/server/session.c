@@ -12,7 +12,7 @@
 #include "io/random.h"
 #include "store/server/server.h"
 
-enum { SPEEDTEST_BYTES = 1 << 20 };
+constexpr int SPEEDTEST_BYTES = 1 << 20;
 
 struct backup_session {
     struct backup_access *access;

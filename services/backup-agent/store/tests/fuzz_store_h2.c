@@ -8,7 +8,9 @@
 
 #include "store/server/exchange.h"
 
-enum { REPLY_BYTES_MAX = 100000, SLICE_BYTES = 100, LAST_ROUNDS = 8 };
+constexpr int REPLY_BYTES_MAX = 100000;
+constexpr int SLICE_BYTES = 100;
+constexpr int LAST_ROUNDS = 8;
 
 struct client {
     int fd;

@@ -10,7 +10,7 @@
 #include "core/store/upload.h"
 #include "parse_head.h"
 
-enum { IMAGE_BYTES_MAX = 1 << 30 }; /* larger images only cost memory */
+constexpr int IMAGE_BYTES_MAX = 1 << 30; /* larger images only cost memory */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

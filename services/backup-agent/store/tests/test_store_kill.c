@@ -15,7 +15,9 @@
 #include "core/store/marks.h"
 #include "store/work/work.h"
 
-enum { EXIT_KILLED = 42, FLUSHED_MAX = 4096, CHUNKS = 6 };
+constexpr int EXIT_KILLED = 42;
+constexpr int FLUSHED_MAX = 4096;
+constexpr int CHUNKS = 6;
 
 static char folder[64];
 static struct backup_store store;

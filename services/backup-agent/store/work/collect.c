@@ -12,7 +12,9 @@
 #include "store/work/work.h"
 #include "task/task.h"
 
-enum { BATCH_MAX = 256, DEPTH_MAX = 24, GC_LOCK_WAIT_MS = 10000 };
+constexpr int BATCH_MAX = 256;
+constexpr int DEPTH_MAX = 24;
+constexpr int GC_LOCK_WAIT_MS = 10000;
 
 struct candidate {
     struct atl_pbs_digest digest;

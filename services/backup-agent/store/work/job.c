@@ -8,7 +8,7 @@
 #include "store/work/work.h"
 #include "task/task.h"
 
-enum { DAY_SECONDS = 86400 };
+constexpr int DAY_SECONDS = 86400;
 
 static struct backup_scope scope_of(const Atoll__Datastore__V1__Scope *given)
 {

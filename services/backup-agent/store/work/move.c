@@ -5,7 +5,7 @@
 #include "core/store/rights.h"
 #include "store/work/work.h"
 
-enum { GC_POLL_MS = 1000 };
+constexpr int GC_POLL_MS = 1000;
 
 struct group_move {
     const struct backup_work *work;

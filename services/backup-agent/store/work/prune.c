@@ -5,7 +5,7 @@
 #include "pure/base/text.h"
 #include "store/work/work.h"
 
-enum { CLOCK_SKEW_S = 3600 };
+constexpr int CLOCK_SKEW_S = 3600;
 
 /* A snapshot whose manifest cannot be read counts as damaged. */
 static void read_marks(const struct backup_store *store, const struct backup_ref *ref,

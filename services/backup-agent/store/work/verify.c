@@ -13,7 +13,7 @@
 #include "task/task.h"
 
 /* A stopped task loses only the results of one batch. */
-enum { BATCH_CHUNKS = 1 << 18 };
+constexpr int BATCH_CHUNKS = 1 << 18;
 /* Other results are the size of the plain data. */
 enum { RESULT_PENDING = ATL_PBS_DATA_MAX + 1, RESULT_MISSING, RESULT_BAD, RESULT_ENCRYPTED };
 

@@ -9,7 +9,7 @@
 #include "task/task.h"
 #include "task/undone.h"
 
-enum { THREADS_MIN = 4 };
+constexpr int THREADS_MIN = 4;
 
 static ATL_PRINTF(3, 0) void write_line(const struct backup_work *work, bool warns, const char *format,
                                         va_list arguments)

@@ -41,7 +41,7 @@ ATL_MUST_CHECK enum atl_code backup_work_parallel(const struct backup_work *work
                                                   struct atl_error *err);
 /* The number of threads for work that needs both the disk and the processor. */
 unsigned int backup_thread_count(void);
-enum { BACKUP_THREADS_MAX = 8 };
+constexpr int BACKUP_THREADS_MAX = 8;
 
 /* Removes the chunks that nothing uses. Errors: CONFLICT another collection runs; INVALID a damaged index. */
 ATL_MUST_CHECK enum atl_code backup_collect(const struct backup_work *work, struct atl_error *err);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { CODE_DIGITS = 4 };
+constexpr int CODE_DIGITS = 4;
 
 static uint16_t read_number(const char *text, size_t digits)
 {

@@ -6,7 +6,9 @@
 
 #define FONT_PATH "/usr/share/unifont/unifont.hex"
 
-enum { FONT_WIDTH = 8, FONT_HEIGHT = 16, FONT_GLYPHS = 0x10000 };
+constexpr int FONT_WIDTH = 8;
+constexpr int FONT_HEIGHT = 16;
+constexpr int FONT_GLYPHS = 0x10000;
 
 /* Each row has 16 pixels, and the highest bit is the left one. A narrow glyph uses the left half. */
 struct font {

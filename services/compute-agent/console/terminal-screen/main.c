@@ -17,7 +17,9 @@
 
 #include "screen.h"
 
-enum { NOBODY = 65534, SIZE_MIN_PIXELS = 16, SIZE_MAX_PIXELS = 4096 };
+constexpr int NOBODY = 65534;
+constexpr int SIZE_MIN_PIXELS = 16;
+constexpr int SIZE_MAX_PIXELS = 4096;
 
 /* Returns 0 for an invalid size. */
 static int parse_size(const char *text)

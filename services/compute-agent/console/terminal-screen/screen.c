@@ -8,8 +8,11 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { PIECE = 16384, UNSENT_MAX = 1 << 20, UNICODE_KEYSYM = 0x1000000, UNICODE_LAST = 0x10ffff };
-enum { REPLACEMENT_CHARACTER = 0xfffd };
+constexpr int PIECE = 16384;
+constexpr int UNSENT_MAX = 1 << 20;
+constexpr int UNICODE_KEYSYM = 0x1000000;
+constexpr int UNICODE_LAST = 0x10ffff;
+constexpr int REPLACEMENT_CHARACTER = 0xfffd;
 
 /* --- libvterm's callbacks --- */
 

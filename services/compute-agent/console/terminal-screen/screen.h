@@ -8,7 +8,8 @@
 #include "font.h"
 #include "pure/base/buf.h"
 
-enum { SCREEN_CLIENT_FD = 3, SCREEN_TERMINAL_FD = 4 };
+constexpr int SCREEN_CLIENT_FD = 3;
+constexpr int SCREEN_TERMINAL_FD = 4;
 
 struct screen {
     const struct font *font;

@@ -5,7 +5,7 @@
 
 #include "spice_parts.h"
 
-enum { PIXEL_SIZE = 4 };
+constexpr int PIXEL_SIZE = 4;
 
 /* A copy of some lines of the screen. The library releases it. */
 struct update {

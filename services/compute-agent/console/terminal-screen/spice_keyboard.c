@@ -3,9 +3,17 @@
 
 #include "spice_parts.h"
 
-enum { RELEASED = 0x80, EXTENDED = 0xe0 };
-enum { CONTROL = 0x1d, LEFT_SHIFT = 0x2a, RIGHT_SHIFT = 0x36, ALT = 0x38, CAPS_LOCK = 0x3a };
-enum { F1 = 0x3b, F10 = 0x44, KEYPAD_FIRST = 0x47, KEYPAD_LAST = 0x53 };
+constexpr int RELEASED = 0x80;
+constexpr int EXTENDED = 0xe0;
+constexpr int CONTROL = 0x1d;
+constexpr int LEFT_SHIFT = 0x2a;
+constexpr int RIGHT_SHIFT = 0x36;
+constexpr int ALT = 0x38;
+constexpr int CAPS_LOCK = 0x3a;
+constexpr int F1 = 0x3b;
+constexpr int F10 = 0x44;
+constexpr int KEYPAD_FIRST = 0x47;
+constexpr int KEYPAD_LAST = 0x53;
 
 static struct {
     SpiceKbdInstance instance;

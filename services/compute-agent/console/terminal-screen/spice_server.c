@@ -6,7 +6,11 @@
 
 #include "spice_parts.h"
 
-enum { SLOTS = 128, BUSY_MS = 10, IDLE_MS = 1000, PASSWORD_MAX = 60, PASSWORD_SECONDS = 65 };
+constexpr int SLOTS = 128;
+constexpr int BUSY_MS = 10;
+constexpr int IDLE_MS = 1000;
+constexpr int PASSWORD_MAX = 60;
+constexpr int PASSWORD_SECONDS = 65;
 
 /* In both, a slot without a function is free. */
 struct SpiceTimer {

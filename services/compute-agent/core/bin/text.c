@@ -10,7 +10,10 @@
 
 #define HEX_DIGITS "0123456789abcdefABCDEF"
 
-enum { MAC_LENGTH = 17, MAC_PREFIX_LENGTH = 9, UUID_LENGTH = 36, UNUSED_MAX = 256 };
+constexpr int MAC_LENGTH = 17;
+constexpr int MAC_PREFIX_LENGTH = 9;
+constexpr int UUID_LENGTH = 36;
+constexpr int UNUSED_MAX = 256;
 
 /* It asks for the least that a guest can have, so that no limit of a pool refuses a deletion. */
 char *compute_bin_placeholder(const Atoll__Bin__V1__Record *record, struct atl_arena *arena)

@@ -47,7 +47,7 @@ struct compute_bin_address {
     const char *value;
     bool is_taken;
 };
-enum { COMPUTE_BIN_RANDOM_BYTES = 16 };
+constexpr int COMPUTE_BIN_RANDOM_BYTES = 16;
 
 struct compute_bin_address *compute_bin_list_addresses(const char *text, struct atl_arena *arena);
 /* Marks those that the file of another guest has. */

@@ -5,7 +5,8 @@
 #include <string.h>
 
 enum { VERSION, SECURITY, RESPONSE };
-enum { VNC_AUTHENTICATION = 2, KEY_SIZE = 8 };
+constexpr int VNC_AUTHENTICATION = 2;
+constexpr int KEY_SIZE = 8;
 
 /* VNC uses DES with the bits of each key byte reversed. Triple DES with three equal keys is the same. */
 static bool is_right_response(const struct compute_rfb *rfb)

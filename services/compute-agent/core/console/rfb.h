@@ -6,7 +6,7 @@
 
 #define COMPUTE_RFB_VERSION "RFB 003.008\n" /* the server sends it first */
 
-enum { COMPUTE_RFB_CHALLENGE = 16 };
+constexpr int COMPUTE_RFB_CHALLENGE = 16;
 enum compute_rfb_event { COMPUTE_RFB_MORE, COMPUTE_RFB_ADMITTED, COMPUTE_RFB_FAULT };
 
 /* Set password and challenge, and leave the rest zero. */

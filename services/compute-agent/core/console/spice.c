@@ -4,7 +4,10 @@
 #include <endian.h>
 #include <string.h>
 
-enum { LINK_HEADER = 16, CAPABILITY_COUNT_AT = 22, CAPABILITY_OFFSET_AT = 30, CAN_SHORT_HEADERS = 1 << 3 };
+constexpr int LINK_HEADER = 16;
+constexpr int CAPABILITY_COUNT_AT = 22;
+constexpr int CAPABILITY_OFFSET_AT = 30;
+constexpr int CAN_SHORT_HEADERS = 1 << 3;
 enum spice_stage { STAGE_LINK_REPLY, STAGE_LOGIN_RESULT, STAGE_MESSAGES };
 
 struct header_layout {

@@ -9,7 +9,8 @@
 
 #include "pure/base/base.h"
 
-enum { COMPUTE_SPICE_LINK = 34, COMPUTE_SPICE_HEADER_MAX = 18 };
+constexpr int COMPUTE_SPICE_LINK = 34;
+constexpr int COMPUTE_SPICE_HEADER_MAX = 18;
 
 /* Begins as zero. Malformed bytes only give wrong ends. */
 struct compute_spice {

@@ -4,7 +4,8 @@
 #include <string.h>
 
 enum { LOGIN, COMMAND, COLON, NUMBER, DATA };
-enum { LOGIN_MAX = 1024, NUMBER_MAX = 1 << 24 };
+constexpr int LOGIN_MAX = 1024;
+constexpr int NUMBER_MAX = 1 << 24;
 
 /* Reports a wrong line only at its end, so that a client cannot guess it byte by byte. */
 static enum compute_term_event read_login(struct compute_term *term, char byte)

@@ -15,7 +15,7 @@
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 
-enum { DEFAULT_GIB = 4 };
+constexpr int DEFAULT_GIB = 4;
 
 /* Proxmox VE restores no volume without a size, and a folder without a limit may have none. */
 static void fill_sizes(const struct compute_ct_doc *doc)

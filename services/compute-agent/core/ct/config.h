@@ -12,8 +12,11 @@
 #include "pure/base/error.h"
 #include "pure/codec/codec.h"
 
-enum { COMPUTE_CT_MEMORY_MIB = 512, COMPUTE_CT_SWAP_MIB = 512, COMPUTE_CT_TTYS = 2 };
-enum { COMPUTE_CPU_PERIOD_US = 100000, COMPUTE_CPU_LIMIT_MAX = 8192 };
+constexpr int COMPUTE_CT_MEMORY_MIB = 512;
+constexpr int COMPUTE_CT_SWAP_MIB = 512;
+constexpr int COMPUTE_CT_TTYS = 2;
+constexpr int COMPUTE_CPU_PERIOD_US = 100000;
+constexpr int COMPUTE_CPU_LIMIT_MAX = 8192;
 
 /* Host capabilities and paths. All pointers are borrowed. */
 struct compute_ct_host_info {
@@ -92,7 +95,7 @@ void compute_ct_plan_text(const struct compute_ct_plan *plan, struct atl_buf *ou
 
 /* --- limits, which also apply to a running container --- */
 
-enum { COMPUTE_CT_LIMITS_MAX = 8 };
+constexpr int COMPUTE_CT_LIMITS_MAX = 8;
 struct compute_ct_limit {
     const char *controller; /* "memory", "cpu", "cpuset" */
     const char *file;       /* "memory.max" */

@@ -3,10 +3,19 @@
 
 #include <string.h>
 
-enum { ADVERTISE = 2, REPLY = 7 };
-enum { CLIENT_ID = 1, SERVER_ID = 2, IA_NA = 3, IA_ADDRESS = 5, ELAPSED_TIME = 8, STATUS = 13 };
+constexpr int ADVERTISE = 2;
+constexpr int REPLY = 7;
+constexpr int CLIENT_ID = 1;
+constexpr int SERVER_ID = 2;
+constexpr int IA_NA = 3;
+constexpr int IA_ADDRESS = 5;
+constexpr int ELAPSED_TIME = 8;
+constexpr int STATUS = 13;
 /* Sizes of the fixed parts. Options follow them. */
-enum { HEADER_SIZE = 4, IA_NA_SIZE = 12, IA_ADDRESS_SIZE = 24, CLIENT_ID_SIZE = 10 };
+constexpr int HEADER_SIZE = 4;
+constexpr int IA_NA_SIZE = 12;
+constexpr int IA_ADDRESS_SIZE = 24;
+constexpr int CLIENT_ID_SIZE = 10;
 
 struct span {
     const uint8_t *bytes; /* NULL: absent */

@@ -6,7 +6,7 @@
 
 enum compute_dhcp6_type { COMPUTE_DHCP6_SOLICIT = 1, COMPUTE_DHCP6_REQUEST = 3, COMPUTE_DHCP6_RENEW = 5 };
 
-enum { COMPUTE_DHCP6_DUID_MAX = 130 };
+constexpr int COMPUTE_DHCP6_DUID_MAX = 130;
 
 struct compute_dhcp6_lease {
     uint8_t server[COMPUTE_DHCP6_DUID_MAX];

@@ -71,7 +71,7 @@ struct compute_ct_update {
     const uint8_t *random;  /* COMPUTE_CT_RANDOM bytes, for new MAC addresses */
     const char *mac_prefix; /* from datacenter.cfg, or NULL */
 };
-enum { COMPUTE_CT_RANDOM = 6 * 32 };
+constexpr int COMPUTE_CT_RANDOM = 6 * 32;
 
 struct compute_ct_change {
     bool limits;              /* the caller must apply new limits to a running container */

@@ -81,7 +81,8 @@ static bool is_unmanaged(const char *ostype)
     return ostype != NULL && strcmp(ostype, "unmanaged") == 0;
 }
 
-enum { NOTICES_PER_NET = 4, NOTICES_OTHER = 5 };
+constexpr int NOTICES_PER_NET = 4;
+constexpr int NOTICES_OTHER = 5;
 
 static void add_net_notices(struct notices *notices, const Atoll__Lxc__V1__NetSlot *entry, const char *ostype)
 {

@@ -8,7 +8,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "pure/base/text.h"
 
-enum { SERVERS_MAX = 16 };
+constexpr int SERVERS_MAX = 16;
 
 /* Returns the rest of the line if it begins with the keyword and a space; otherwise NULL. */
 static const char *keyword_value(const char *line, const char *word, struct atl_arena *arena)

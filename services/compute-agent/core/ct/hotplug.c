@@ -5,7 +5,7 @@
 
 #include "core/ct/volume.h"
 
-enum { NETS_MAX = 32 };
+constexpr int NETS_MAX = 32;
 
 static Atoll__Lxc__V1__Net *find_net(const Atoll__Lxc__V1__Config *config, uint32_t index)
 {

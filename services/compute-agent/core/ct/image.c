@@ -13,7 +13,11 @@
 #include "pure/formats/json_read.h"
 #include "pure/formats/utf8.h"
 
-enum { INDEX_DEPTH_MAX = 4, SHA256_DIGITS = 64, SIGRTMIN_LINUX = 34, SETTINGS_MAX = 32768, GROUPS_MAX = 64 };
+constexpr int INDEX_DEPTH_MAX = 4;
+constexpr int SHA256_DIGITS = 64;
+constexpr int SIGRTMIN_LINUX = 34;
+constexpr int SETTINGS_MAX = 32768;
+constexpr int GROUPS_MAX = 64;
 
 static const char field[] = "ostemplate";
 static const char hex_digits[] = "0123456789abcdef";

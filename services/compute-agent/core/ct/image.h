@@ -4,7 +4,8 @@
 
 #include "core/ct/doc.h"
 
-enum { COMPUTE_CT_IMAGE_LAYERS_MAX = 256, COMPUTE_CT_IMAGE_JSON_MAX = 4 << 20 };
+constexpr int COMPUTE_CT_IMAGE_LAYERS_MAX = 256;
+constexpr int COMPUTE_CT_IMAGE_JSON_MAX = 4 << 20;
 
 /* True if an archive that begins with this regular file is an image and not a root file system. */
 bool compute_ct_image_is_member(const char *name);

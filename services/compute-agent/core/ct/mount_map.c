@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { RANGES_MAX = 32 }; /* the kernel reads a map of at most one page */
+constexpr int RANGES_MAX = 32; /* the kernel reads a map of at most one page */
 
 struct range {
     uint64_t container;

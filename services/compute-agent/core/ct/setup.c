@@ -204,7 +204,7 @@ size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_are
 
 static const char *find_root_home(const char *passwd, struct atl_arena *arena)
 {
-    enum { HOME_FIELD = 5 };
+    constexpr int HOME_FIELD = 5;
     while (*passwd != '\0' && !atl_text_begins(passwd, "root:"))
         passwd = atl_text_next_line(passwd);
     char *rest = atl_arena_strndup(arena, passwd, strcspn(passwd, "\n"));

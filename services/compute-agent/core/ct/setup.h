@@ -18,7 +18,8 @@ struct compute_ct_file {
     const char *copy; /* an outdated copy of the file; removed unless it is a link. May be NULL. */
 };
 
-enum { COMPUTE_CT_FILES_MAX = 112, COMPUTE_CT_FILE_BYTES = 1 << 20 };
+constexpr int COMPUTE_CT_FILES_MAX = 112;
+constexpr int COMPUTE_CT_FILE_BYTES = 1 << 20;
 
 /* Lists the files to update, in order. `files` has COMPUTE_CT_FILES_MAX entries. Returns the number used. */
 size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena,

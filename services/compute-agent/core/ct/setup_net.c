@@ -8,7 +8,8 @@
 #include "pure/formats/ip.h"
 
 enum family { FAMILY_NONE, FAMILY_IFUPDOWN, FAMILY_NETWORKD, FAMILY_IFCFG, FAMILY_KEYFILE, FAMILY_WICKED };
-enum { FAMILIES = FAMILY_WICKED + 1, CHOICES = 3 };
+constexpr int FAMILIES = FAMILY_WICKED + 1;
+constexpr int CHOICES = 3;
 
 static const struct {
     const char *name;

@@ -67,7 +67,9 @@ static uint64_t parse_signal_mask(const char *text, const char *name)
 
 int compute_ct_halt_signal(const char *status_text, int sigrtmin)
 {
-    enum { POWER = 30, USER_2 = 12 }; /* SIGPWR, SIGUSR2 of Linux */
+    /* SIGPWR, SIGUSR2 of Linux */
+    constexpr int POWER = 30;
+    constexpr int USER_2 = 12;
     uint64_t blocked = parse_signal_mask(status_text, "\nSigBlk:");
     uint64_t caught = parse_signal_mask(status_text, "\nSigCgt:");
     uint64_t halt = UINT64_C(1) << (sigrtmin + 3 - 1);

@@ -13,7 +13,7 @@
 
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
 
-enum { UNUSED_MAX = 256 };
+constexpr int UNUSED_MAX = 256;
 
 bool compute_ct_next_name(const char **at, char ret_name[COMPUTE_CT_NAME])
 {

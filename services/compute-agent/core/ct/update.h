@@ -4,7 +4,7 @@
 
 #include "core/ct/doc.h"
 
-enum { COMPUTE_CT_NAME = 64 };
+constexpr int COMPUTE_CT_NAME = 64;
 
 /*
  * Reads the next name of a list separated by commas, semicolons or spaces, and advances *at. *at may be NULL

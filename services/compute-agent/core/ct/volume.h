@@ -54,7 +54,7 @@ bool compute_ct_mount_covers(const Atoll__Lxc__V1__Mp *outer, const Atoll__Lxc__
 const Atoll__Lxc__V1__MpSlot *const *compute_ct_order_mounts(const Atoll__Lxc__V1__Config *config,
                                                              struct atl_arena *arena);
 
-enum { COMPUTE_MAC_TEXT = 18 };
+constexpr int COMPUTE_MAC_TEXT = 18;
 /* Generates "BC:24:11:xx:xx:xx" from random bytes. A prefix of up to three bytes replaces the default. */
 void compute_mac_text(const char *prefix, const uint8_t random[6], char ret_mac[COMPUTE_MAC_TEXT]);
 

@@ -3,7 +3,9 @@
 
 #include <string.h>
 
-enum { ADDRESS_MAX = 45, PAUSE_MIN_S = 2, PAUSE_MAX_S = 120 };
+constexpr int ADDRESS_MAX = 45;
+constexpr int PAUSE_MIN_S = 2;
+constexpr int PAUSE_MAX_S = 120;
 
 static bool is_reachable(const char *address)
 {

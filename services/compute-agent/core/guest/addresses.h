@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-enum { COMPUTE_ADDRESSES_SIZE = 112 };
+constexpr int COMPUTE_ADDRESSES_SIZE = 112;
 
 struct compute_addresses {
     char text[COMPUTE_ADDRESSES_SIZE]; /* separated by commas */

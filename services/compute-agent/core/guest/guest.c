@@ -7,7 +7,8 @@
 
 #include "pure/guest/import_lock.h"
 
-enum { VMID_MIN = 100, VMID_MAX = 999999999 };
+constexpr int VMID_MIN = 100;
+constexpr int VMID_MAX = 999999999;
 
 const struct compute_guest_kind compute_vm_kind = {
     .label = "VM",

@@ -19,7 +19,8 @@ extern const struct compute_guest_kind compute_vm_kind, compute_ct_kind;
 /* type: "qemu" or "lxc", as in the API. */
 const struct compute_guest_kind *compute_guest_kind_from_text(const char *type);
 
-enum { COMPUTE_GUEST_PATH_MAX = 200, COMPUTE_GUEST_LOCK_NAME_MAX = 32 };
+constexpr int COMPUTE_GUEST_PATH_MAX = 200;
+constexpr int COMPUTE_GUEST_LOCK_NAME_MAX = 32;
 
 /* "nodes/n1/lxc/" */
 void compute_guest_folder(const struct compute_guest_kind *kind, const char *node,

@@ -27,7 +27,8 @@ enum compute_action compute_guest_action(enum compute_state state, enum compute_
 void compute_guest_action_text(enum compute_state state, enum compute_command command, uint32_t vmid,
                                char text[128]);
 
-enum { COMPUTE_SHUTDOWN_DEFAULT_S = 60, COMPUTE_WAIT_MAX_S = 366 * 86400 };
+constexpr int COMPUTE_SHUTDOWN_DEFAULT_S = 60;
+constexpr int COMPUTE_WAIT_MAX_S = 366 * 86400;
 
 /*
  * Returns the shutdown timeout: requested_s unless it is negative, then `down` of the guest's `startup`

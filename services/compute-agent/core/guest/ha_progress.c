@@ -4,9 +4,9 @@
 #include <string.h>
 
 /* After this time the manager has read the request, so its record reflects it. */
-enum { READ_DELAY_S = 4 };
+constexpr int READ_DELAY_S = 4;
 /* A request without effect after this time was dropped or is blocked. */
-enum { ACCEPT_TIMEOUT_S = 30 };
+constexpr int ACCEPT_TIMEOUT_S = 30;
 
 static bool is_in(const Atoll__Ha__V1__ResourceRecord *resource, const char *state)
 {

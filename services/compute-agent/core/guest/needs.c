@@ -88,7 +88,7 @@ static void add_vlan(struct compute_needs *needs, const char *field, const char 
 void compute_needs_bridge(struct compute_needs *needs, const char *field, const char *bridge, int64_t tag,
                           const char *trunks)
 {
-    enum { SINGLE_MAX = 64 };
+    constexpr int SINGLE_MAX = 64;
     const char *path = compute_bridge_path(&needs->difference->vnets, bridge, needs->arena);
     uint32_t count = 0;
     uint32_t first = 0;

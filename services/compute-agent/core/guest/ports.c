@@ -6,7 +6,7 @@
 
 #include "atoll/network/v1/port.msg.h"
 
-enum { VLAN_MAX = 4094 };
+constexpr int VLAN_MAX = 4094;
 
 static Atoll__Network__V1__PortsRequest *new_request(uint32_t vmid, char *hostname, struct atl_arena *arena)
 {

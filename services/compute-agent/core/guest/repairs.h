@@ -9,7 +9,8 @@
 
 #include "pure/base/upid.h"
 
-enum { COMPUTE_UNFINISHED_MAX = 8, COMPUTE_REPAIR_ERROR_MAX = 512 };
+constexpr int COMPUTE_UNFINISHED_MAX = 8;
+constexpr int COMPUTE_REPAIR_ERROR_MAX = 512;
 
 struct compute_unfinished {
     char operation[32];

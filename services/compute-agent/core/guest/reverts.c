@@ -7,7 +7,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { SHOWN_VALUE_MAX = 300 };
+constexpr int SHOWN_VALUE_MAX = 300;
 
 struct atl_params compute_reverts_texts(const struct atl_message *table, const ProtobufCMessage *config,
                                         struct atl_arena *arena)

@@ -12,7 +12,7 @@ struct compute_startup {
     uint32_t down_s; /* time it has to shut down; 0: the default */
 };
 
-enum { COMPUTE_DOWN_DEFAULT_S = 180 };
+constexpr int COMPUTE_DOWN_DEFAULT_S = 180;
 
 /* Parses "order=1,up=30,down=60" or a bare number. NULL or invalid text means no order and no delays. */
 void compute_startup_parse(const char *text, uint32_t vmid, struct compute_startup *ret_startup);

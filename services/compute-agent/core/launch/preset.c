@@ -11,7 +11,7 @@
 #include "core/vm/domxml.h"
 #include "pure/base/text.h"
 
-enum { WORDS = 15 };
+constexpr int WORDS = 15;
 
 Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl_arena *arena)
 {

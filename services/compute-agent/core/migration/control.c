@@ -8,7 +8,11 @@
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
-enum { CONNECT_S = 300, SILENCE_S = 3600, STALL_S = 600, CLOSE_S = 30, QUIET_S = 10 };
+constexpr int CONNECT_S = 300;
+constexpr int SILENCE_S = 3600;
+constexpr int STALL_S = 600;
+constexpr int CLOSE_S = 30;
+constexpr int QUIET_S = 10;
 
 enum atl_code compute_control_take_line(struct atl_buf *input, struct atl_arena *arena, const char **ret_line,
                                         size_t *ret_length, struct atl_error *err)

@@ -9,11 +9,9 @@
 #include "pure/base/arena.h"
 #include "pure/base/buf.h"
 
-enum {
-    COMPUTE_CONTROL_LINE_MAX = 2 << 20,
-    COMPUTE_CONTROL_STORAGES_MAX = 64,
-    COMPUTE_CONTROL_HEADER_BYTES = 8, /* of a stream with "+size" */
-};
+constexpr int COMPUTE_CONTROL_LINE_MAX = 2 << 20;
+constexpr int COMPUTE_CONTROL_STORAGES_MAX = 64;
+constexpr int COMPUTE_CONTROL_HEADER_BYTES = 8; /* of a stream with "+size" */
 
 enum compute_control_verb {
     COMPUTE_CONTROL_VERSION,

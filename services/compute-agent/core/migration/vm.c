@@ -251,7 +251,8 @@ const char *compute_move_to_text(enum compute_move move)
 
 uint32_t compute_move_downtime(uint32_t base_ms, uint64_t rounds)
 {
-    enum { ROUNDS_AT_BASE = 8, DOWNTIME_MAX_MS = 2000 };
+    constexpr int ROUNDS_AT_BASE = 8;
+    constexpr int DOWNTIME_MAX_MS = 2000;
     uint64_t limit = base_ms;
     for (uint64_t i = ROUNDS_AT_BASE; i < rounds && limit < DOWNTIME_MAX_MS; i += 2)
         limit *= 2;

@@ -31,7 +31,7 @@ bool compute_node_parse_vm_cgroup(const char *text, char *ret_path, size_t size)
 /* The name ends with a colon. Eight counters of received traffic follow, and then those of sent traffic. */
 static bool parse_line(const char *line, size_t length, struct compute_traffic *ret_traffic)
 {
-    enum { SENT_COLUMN = 8 };
+    constexpr int SENT_COLUMN = 8;
     char copy[512];
     if (length >= sizeof copy)
         return false;

@@ -7,7 +7,7 @@
 
 #include "pure/base/text.h"
 
-enum { SOCKETS_MAX = 64 };
+constexpr int SOCKETS_MAX = 64;
 
 /* The value of `name<blanks>: value` in this line, or NULL. */
 static const char *value_of(const char *line, const char *name)

@@ -11,7 +11,8 @@
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
 
-enum { SECTOR = 512, LATE_WRITES_BYTES = 1 << 30 };
+constexpr int SECTOR = 512;
+constexpr int LATE_WRITES_BYTES = 1 << 30;
 
 static bool is_included(const struct compute_disk *disk)
 {

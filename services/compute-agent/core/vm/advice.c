@@ -8,7 +8,9 @@
 #include "core/vm/domxml.h"
 #include "pure/base/text.h"
 
-enum { QUEUES_FROM_VCPUS = 4, ADVISED_QUEUES_MAX = 8, SCSI_DRIVES = 31 };
+constexpr int QUEUES_FROM_VCPUS = 4;
+constexpr int ADVISED_QUEUES_MAX = 8;
+constexpr int SCSI_DRIVES = 31;
 
 struct advisor {
     Atoll__Qemu__V1__Config *config; /* a deep copy, which each advice changes */

@@ -20,13 +20,11 @@
 
 #define MAP_PREFIX "#qmdump#map:"
 
-enum {
-    STORAGE_SIZE = 101,
-    FIRMWARE_MAX = 64 << 20,
-    TPM_STATE_BYTES = 4 << 20,
-    SECTOR = 512,
-    REMARKS_MAX = 128
-};
+constexpr int STORAGE_SIZE = 101;
+constexpr int FIRMWARE_MAX = 64 << 20;
+constexpr int TPM_STATE_BYTES = 4 << 20;
+constexpr int SECTOR = 512;
+constexpr int REMARKS_MAX = 128;
 
 /* --- backup --- */
 

@@ -34,7 +34,7 @@ int64_t compute_bitmap_time(const char *name, const char *prefix);
 /* True for a bitmap of backups to any storage. Its name needs no quoting in JSON. */
 bool compute_bitmap_is_backup(const char *name);
 
-enum { COMPUTE_BITMAP_GRANULARITY = 4 << 20 };
+constexpr int COMPUTE_BITMAP_GRANULARITY = 4 << 20;
 
 enum compute_block_role {
     COMPUTE_BLOCK_IMAGE,  /* presents the content of a volume */

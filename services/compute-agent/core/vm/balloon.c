@@ -5,14 +5,16 @@
 #define RESERVE_MIN (128 * MIB)
 #define STEP_MIN    (128 * MIB)
 
-enum {
-    STEPS_PER_VM = 32,
-    DEAD_BAND_PARTS = 100,
-    SEARCH_ROUNDS = 64,
-    RESERVE_PARTS = 8,
-    NODE_RESERVE_PARTS = 20
-};
-enum { KSM_START_PERCENT = 75, KSM_STOP_PERCENT = 70, KSM_BOOST = 300, KSM_DECAY = 50, KSM_PAGES_MAX = 1250 };
+constexpr int STEPS_PER_VM = 32;
+constexpr int DEAD_BAND_PARTS = 100;
+constexpr int SEARCH_ROUNDS = 64;
+constexpr int RESERVE_PARTS = 8;
+constexpr int NODE_RESERVE_PARTS = 20;
+constexpr int KSM_START_PERCENT = 75;
+constexpr int KSM_STOP_PERCENT = 70;
+constexpr int KSM_BOOST = 300;
+constexpr int KSM_DECAY = 50;
+constexpr int KSM_PAGES_MAX = 1250;
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
 {

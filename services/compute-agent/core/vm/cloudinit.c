@@ -14,7 +14,7 @@
 #include "pure/base/text.h"
 #include "pure/codec/json_write.h"
 
-enum { SLOTS = 32 };
+constexpr int SLOTS = 32;
 
 struct hash_kind {
     const char *prefix;

@@ -3,7 +3,7 @@
 
 #include "pure/codec/json_write.h"
 
-enum { NETS_MAX = 32 };
+constexpr int NETS_MAX = 32;
 
 /* libvirt numbers the interfaces by their position. The bus and the address end each device. */
 static const char *complete_net(const struct compute_guest *guest, const char *domain, const char *command,

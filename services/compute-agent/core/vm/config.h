@@ -9,7 +9,8 @@
 #include "pure/codec/codec.h"
 #include "pure/formats/digest.h"
 
-enum { COMPUTE_MAC_SIZE = 18, COMPUTE_UUID_SIZE = 37 };
+constexpr int COMPUTE_MAC_SIZE = 18;
+constexpr int COMPUTE_UUID_SIZE = 37;
 
 struct compute_file {
     struct atl_arena *arena;
@@ -75,7 +76,7 @@ struct compute_defaults {
     const char *mac_prefix; /* "BC:24:11" */
     const char *qemu_version;
 };
-enum { COMPUTE_DEFAULTS_RANDOM = 32 * 3 + 32 };
+constexpr int COMPUTE_DEFAULTS_RANDOM = 32 * 3 + 32;
 
 /* Gives each interface of `set` without a MAC address its present one, unless `set` gives that to another. */
 void compute_keep_macs(Atoll__Qemu__V1__Config *set, const struct compute_file *file);

@@ -6,7 +6,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { FLAGS_MAX = 1400 }; /* more than fit into the parameter of a model */
+constexpr int FLAGS_MAX = 1400; /* more than fit into the parameter of a model */
 
 static char *swap_separator(const char *name, char from, char to, struct atl_arena *arena)
 {

@@ -117,7 +117,8 @@ uint64_t compute_balloon_minimum_mib(const Atoll__Qemu__V1__Config *config)
 
 uint32_t compute_balloon_shares(const Atoll__Qemu__V1__Config *config)
 {
-    enum { SHARES_DEFAULT = 1000, SHARES_MAX = 50000 };
+    constexpr int SHARES_DEFAULT = 1000;
+    constexpr int SHARES_MAX = 50000;
     return config->has_shares && config->shares >= 0 && config->shares <= SHARES_MAX
                ? (uint32_t)config->shares
                : SHARES_DEFAULT;

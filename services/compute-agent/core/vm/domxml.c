@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAMED_UUID = 37 };
+constexpr int NAMED_UUID = 37;
 
 /* --- identity ---------------------------------------------------------------------------------------------
  */

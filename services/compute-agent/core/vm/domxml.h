@@ -85,10 +85,13 @@ struct compute_guest {
     uint32_t iothread; /* hotplug: the I/O thread of the new drive, from 1; 0: by the drive's position */
 };
 
-enum { COMPUTE_DOMAIN_NAME_MAX = 24, COMPUTE_BOOT_MAX = 128, COMPUTE_SERIAL_PORTS = 4 };
+constexpr int COMPUTE_DOMAIN_NAME_MAX = 24;
+constexpr int COMPUTE_BOOT_MAX = 128;
+constexpr int COMPUTE_SERIAL_PORTS = 4;
 
 /* QEMU's default and highest limit for the firmware of x86 together with its EFI disk. */
-enum { COMPUTE_FIRMWARE_USUAL_MIB = 8, COMPUTE_FIRMWARE_MAX_MIB = 16 };
+constexpr int COMPUTE_FIRMWARE_USUAL_MIB = 8;
+constexpr int COMPUTE_FIRMWARE_MAX_MIB = 16;
 
 /* In the guest's folder: the socket of the serial port for agent type=isa. */
 #define COMPUTE_AGENT_SOCKET "agent.sock"
@@ -126,7 +129,7 @@ bool compute_domain_has_controller(const char *xml, uint32_t index);
 bool compute_domain_controller_fits(const char *xml, uint32_t index, bool has_iothread, uint64_t queues);
 
 /* An I/O limit of a disk, with libvirt's name. 0: no limit. */
-enum { COMPUTE_DISK_LIMITS = 18 };
+constexpr int COMPUTE_DISK_LIMITS = 18;
 struct compute_disk_limit {
     const char *name;
     uint64_t value;

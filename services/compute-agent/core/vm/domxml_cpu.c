@@ -220,7 +220,9 @@ const Atoll__Qemu__V1__Cpu *compute_guest_cpu(const struct compute_guest *guest)
 /* Returns the setting, or the width for a guest whose memory exceeds QEMU's default of 40 bits, or NULL. */
 static const char *address_bits(const struct compute_guest *guest, bool host_model)
 {
-    enum { DEFAULT_BITS = 40, DEVICES_MIB = 64 << 10, TIB_MIB = 1 << 20 };
+    constexpr int DEFAULT_BITS = 40;
+    constexpr int DEVICES_MIB = 64 << 10;
+    constexpr int TIB_MIB = 1 << 20;
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
     if (cpu != NULL && cpu->phys_bits != NULL)
         return cpu->phys_bits;

@@ -9,7 +9,9 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { LSI_UNITS = 7, SD_OF_SATA = 32, SD_OF_IDE = 40 };
+constexpr int LSI_UNITS = 7;
+constexpr int SD_OF_SATA = 32;
+constexpr int SD_OF_IDE = 40;
 
 /* Maps the API's controller models to libvirt's names. */
 static const struct {

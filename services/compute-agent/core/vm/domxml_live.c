@@ -9,7 +9,7 @@
 #include "core/vm/disk_source.h"
 #include "pure/base/text.h"
 
-enum { NETS_MAX = 32 };
+constexpr int NETS_MAX = 32;
 
 static void describe_port(const Atoll__Network__V1__PortsRequest *ports, struct atl_buf *out)
 {

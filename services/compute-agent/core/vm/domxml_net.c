@@ -28,7 +28,7 @@ static const char *net_model(const char *model)
 static void net_mtu(const struct compute_guest *guest, const Atoll__Qemu__V1__Net *net,
                     struct compute_xml *xml)
 {
-    enum { ETHERNET_MTU = 1500 };
+    constexpr int ETHERNET_MTU = 1500;
     if (strcmp(net_model(net->model), "virtio") != 0)
         return;
     const bool inherits = !net->has_mtu && compute_has_hardware_3(guest->config);
@@ -200,7 +200,8 @@ static const struct {
  */
 static void video_memory(int64_t desired_mib, bool qxl, struct compute_xml *xml)
 {
-    enum { MAX_MIB = 512, QXL_RAM_DEFAULT_MIB = 64 };
+    constexpr int MAX_MIB = 512;
+    constexpr int QXL_RAM_DEFAULT_MIB = 64;
     uint64_t mib = 1;
     while ((int64_t)mib < desired_mib && mib < MAX_MIB)
         mib *= 2;

@@ -8,12 +8,18 @@
 
 #include "pure/base/text.h"
 
-enum { SPARE_PORTS = 6, PORTS_MAX = 200 };
+constexpr int SPARE_PORTS = 6;
+constexpr int PORTS_MAX = 200;
 /* The conventional buses. MAIN is the root bus of i440fx, and a bridge on q35. */
 enum bus { MAIN, NETS, DISKS, SINGLE, SPARE };
 /* Controllers of q35: the root, four root ports, the bridge to conventional PCI, then the buses above. */
-enum { Q35_PORTS = 4, Q35_BRIDGE = 5, Q35_MAIN = 6 };
-enum { LSI_DRIVES_ON_MAIN = 14, FUNCTIONS = 8, HOST_DEVICES = 16, FIRST_PORT_SLOT = 0x10 };
+constexpr int Q35_PORTS = 4;
+constexpr int Q35_BRIDGE = 5;
+constexpr int Q35_MAIN = 6;
+constexpr int LSI_DRIVES_ON_MAIN = 14;
+constexpr int FUNCTIONS = 8;
+constexpr int HOST_DEVICES = 16;
+constexpr int FIRST_PORT_SLOT = 0x10;
 
 /* The devices of a kind from `first` on take the slots from `slot` on. The last row that fits applies. */
 static const struct range {
@@ -263,7 +269,8 @@ static uint32_t find_gap(const Atoll__Qemu__V1__Config *config, uint32_t number)
 uint32_t compute_pci_free_slot(const Atoll__Qemu__V1__Config *config, uint32_t number)
 {
     /* q35 has its own devices above this slot, and libvirt counts up. */
-    enum { HIGHEST = 0x19, LOWEST = 0x03 };
+    constexpr int HIGHEST = 0x19;
+    constexpr int LOWEST = 0x03;
     if (compute_has_fixed_pci(config) && !compute_is_q35(config))
         return find_gap(config, number);
     const uint32_t lowest =

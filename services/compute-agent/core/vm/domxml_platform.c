@@ -7,7 +7,9 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { DIMM_SLOTS = 16, MEMORY_LIMIT_MIB = 256 << 10, APIC_CPUS_MAX = 255 };
+constexpr int DIMM_SLOTS = 16;
+constexpr int MEMORY_LIMIT_MIB = 256 << 10;
+constexpr int APIC_CPUS_MAX = 255;
 
 const struct compute_volume *compute_machine_volume(const struct compute_machine *machine, const char *name)
 {
@@ -163,8 +165,12 @@ static void memory_backing(const struct compute_guest *guest, struct compute_xml
 /* The bits of the guest policy, from AMD's specifications of SEV and SEV-SNP. */
 static unsigned int encryption_policy(const Atoll__Qemu__V1__AmdSev *sev)
 {
-    enum { NO_DEBUG = 1, NO_KEY_SHARING = 2, ENCRYPTED_STATE = 4 };
-    enum { SNP_SMT = 1 << 16, SNP_ALWAYS_SET = 1 << 17, SNP_DEBUG = 1 << 19 };
+    constexpr int NO_DEBUG = 1;
+    constexpr int NO_KEY_SHARING = 2;
+    constexpr int ENCRYPTED_STATE = 4;
+    constexpr int SNP_SMT = 1 << 16;
+    constexpr int SNP_ALWAYS_SET = 1 << 17;
+    constexpr int SNP_DEBUG = 1 << 19;
     if (atl_text_is(sev->type, "snp"))
         return SNP_ALWAYS_SET | (!sev->has_allow_smt || sev->allow_smt ? SNP_SMT : 0U) |
                (sev->no_debug ? 0U : SNP_DEBUG);

@@ -7,7 +7,7 @@
 #include "core/vm/config.h"
 #include "pure/base/text.h"
 
-enum { NEC_PORTS_DEFAULT = 4 };
+constexpr int NEC_PORTS_DEFAULT = 4;
 
 bool compute_has_old_usb(const Atoll__Qemu__V1__Config *config)
 {

@@ -6,18 +6,24 @@
 #include "pure/base/buf.h"
 
 /* Offsets in the headers of the volume, the store, a variable and a list of signatures. */
-enum { VOLUME_LENGTH_AT = 48, STORE_SIZE_AT = 16, STORE_BYTES = 28, GUID_BYTES = 16 };
-enum {
-    STATE_AT = 2,
-    ATTRIBUTES_AT = 4,
-    NAME_SIZE_AT = 36,
-    DATA_SIZE_AT = 40,
-    VENDOR_AT = 44,
-    VARIABLE_BYTES = 60
-};
-enum { LIST_SIZE_AT = 16, LIST_BYTES = 28 };
+constexpr int VOLUME_LENGTH_AT = 48;
+constexpr int STORE_SIZE_AT = 16;
+constexpr int STORE_BYTES = 28;
+constexpr int GUID_BYTES = 16;
+constexpr int STATE_AT = 2;
+constexpr int ATTRIBUTES_AT = 4;
+constexpr int NAME_SIZE_AT = 36;
+constexpr int DATA_SIZE_AT = 40;
+constexpr int VENDOR_AT = 44;
+constexpr int VARIABLE_BYTES = 60;
+constexpr int LIST_SIZE_AT = 16;
+constexpr int LIST_BYTES = 28;
 /* A state only loses bits, as flash memory does. */
-enum { START_ID = 0x55aa, ADDED = 0x3f, BEING_REPLACED = 0x3e, DELETED = 0x3c, ERASED = 0xff };
+constexpr int START_ID = 0x55aa;
+constexpr int ADDED = 0x3f;
+constexpr int BEING_REPLACED = 0x3e;
+constexpr int DELETED = 0x3c;
+constexpr int ERASED = 0xff;
 
 static const char authenticated_store[] = "\x78\x2c\xf3\xaa\x7b\x94\x9a\x43\xa1\x80\x2e\x14\x4e\xc3\x77\x92";
 

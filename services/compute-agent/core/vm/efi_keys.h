@@ -4,7 +4,7 @@
 
 #include "pure/base/error.h"
 
-enum { COMPUTE_EFI_CERTIFICATES = 4 };
+constexpr int COMPUTE_EFI_CERTIFICATES = 4;
 
 struct compute_efi_enrolment {
     const char *added[COMPUTE_EFI_CERTIFICATES]; /* the names; static */

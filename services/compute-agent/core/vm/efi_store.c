@@ -3,7 +3,9 @@
 
 #include <string.h>
 
-enum { SIGNATURE_AT = 40, HEADER_BYTES = 44, ROUNDING = 1 << 20 };
+constexpr int SIGNATURE_AT = 40;
+constexpr int HEADER_BYTES = 44;
+constexpr int ROUNDING = 1 << 20;
 
 static bool begins_store(const uint8_t *at)
 {

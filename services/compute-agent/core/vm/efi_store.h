@@ -4,7 +4,7 @@
 
 #include "pure/base/base.h"
 
-enum { COMPUTE_EFI_DISK_MAX = 64 << 20 };
+constexpr int COMPUTE_EFI_DISK_MAX = 64 << 20;
 
 /*
  * The firmware needs the store at the end of the disk. A new disk is all zeros and gets `template`. A disk

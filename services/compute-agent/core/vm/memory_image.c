@@ -3,7 +3,10 @@
 
 #include <string.h>
 
-enum { BLOCK = 4096, SPARE = 16384, VERSION = 2, ROUNDS_MAX = 5 };
+constexpr int BLOCK = 4096;
+constexpr int SPARE = 16384;
+constexpr int VERSION = 2;
+constexpr int ROUNDS_MAX = 5;
 static const uint64_t device_bytes = UINT64_C(768) << 20; /* video memory, firmware and device state */
 
 static void add_number(struct atl_buf *out, size_t value)

@@ -8,7 +8,8 @@
 #include "pure/base/arena.h"
 #include "pure/base/buf.h"
 
-enum { COMPUTE_MEMORY_XML_AT = 92, COMPUTE_MEMORY_HEADER_MAX = 1 << 20 };
+constexpr int COMPUTE_MEMORY_XML_AT = 92;
+constexpr int COMPUTE_MEMORY_HEADER_MAX = 1 << 20;
 
 /* Returns the domain without the arguments that an incoming migration has left in it. */
 const char *compute_memory_domain(const char *xml, struct atl_arena *arena);

@@ -9,7 +9,9 @@
 #include "pure/base/base.h"
 
 #define COMPUTE_PROBE_WORD "ATOLL-PROBE-OK"
-enum { COMPUTE_PROBE_SIZE = 512, COMPUTE_PROBE_VERSION = 1, COMPUTE_PROBE_S = 6 };
+constexpr int COMPUTE_PROBE_SIZE = 512;
+constexpr int COMPUTE_PROBE_VERSION = 1;
+constexpr int COMPUTE_PROBE_S = 6;
 
 /* The bytes of the disk to boot from. */
 void compute_probe_image(uint8_t image[COMPUTE_PROBE_SIZE]);

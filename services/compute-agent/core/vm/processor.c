@@ -12,7 +12,8 @@
 
 #define COMMENT_BEGIN "</domain>\n<!-- processor "
 
-enum { NAMED_FEATURES_MAX = 8, FEATURE_LENGTH_MAX = 64 };
+constexpr int NAMED_FEATURES_MAX = 8;
+constexpr int FEATURE_LENGTH_MAX = 64;
 
 static bool has_feature(const Atoll__Qemu__V1__Processor *processor, const char *name)
 {

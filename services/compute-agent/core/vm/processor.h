@@ -9,7 +9,7 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { COMPUTE_FEATURES_MAX = 1024 };
+constexpr int COMPUTE_FEATURES_MAX = 1024;
 
 /* Returns what the guest would lose, such as "lacks the features avx2, bmi2", or NULL. */
 const char *compute_processor_find_loss(const Atoll__Qemu__V1__Processor *guest,

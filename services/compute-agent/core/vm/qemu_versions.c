@@ -7,7 +7,11 @@
 
 #define VERSION(major, minor, micro) ((major) * 1000000UL + (minor) * 1000UL + (micro))
 
-enum { IO_URING = 1, QCOW2_UNMAP = 2, SATA_TRIM = 4, EMULATION = 8, LATE_BLOCKING = 16 };
+constexpr int IO_URING = 1;
+constexpr int QCOW2_UNMAP = 2;
+constexpr int SATA_TRIM = 4;
+constexpr int EMULATION = 8;
+constexpr int LATE_BLOCKING = 16;
 
 /*
  * Each row holds from its version up to the next row. A later series lacks the fixes that came after its

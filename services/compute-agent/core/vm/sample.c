@@ -11,7 +11,10 @@
 #include "pure/codec/json_write.h"
 #include "pure/formats/json_read.h"
 
-enum { KIB = 1024, BYTES_IN = 0, BYTES_OUT = 1, BALLOON_TOTAL = 0 };
+constexpr int KIB = 1024;
+constexpr int BYTES_IN = 0;
+constexpr int BYTES_OUT = 1;
+constexpr int BALLOON_TOTAL = 0;
 
 struct counter {
     const char *field; /* the end of libvirt's name */

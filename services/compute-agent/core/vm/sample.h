@@ -20,7 +20,7 @@ struct compute_pause {
     char target[8]; /* the disk that failed, as compute_disk_target() names it; empty: unknown */
 };
 
-enum { COMPUTE_COUNTERS = 8 };
+constexpr int COMPUTE_COUNTERS = 8;
 
 /* The counters of one disk or network card. */
 struct compute_device {

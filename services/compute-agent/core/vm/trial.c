@@ -6,7 +6,7 @@
 #include "pure/base/foreign.h"
 #include "pure/base/text.h"
 
-enum { CAUSE_BYTES_MAX = 400 };
+constexpr int CAUSE_BYTES_MAX = 400;
 
 static void disconnect_nets(Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
 {

@@ -8,7 +8,7 @@
 #include "core/vm/domxml.h"
 
 /* No guest can have this id, so the agent ignores the domain. */
-enum { COMPUTE_TRIAL_VMID = 1000000000 };
+constexpr int COMPUTE_TRIAL_VMID = 1000000000;
 
 /*
  * Returns the trial of the guest, in its arena. The caller creates the files of its volumes, which are in

@@ -38,7 +38,7 @@ enum compute_hot_kind {
     COMPUTE_HOT_KINDS,
 };
 
-enum { COMPUTE_HOT_MAX = 128 };
+constexpr int COMPUTE_HOT_MAX = 128;
 /* Actions for the caller: hotplug before it writes the new file, and free volumes afterwards. */
 struct compute_update_plan {
     struct {

@@ -4,7 +4,7 @@
 
 #include "pure/base/buf.h"
 
-enum { COMPUTE_XML_DEPTH = 48 }; /* each of up to 32 layers of a disk lies inside the one above */
+constexpr int COMPUTE_XML_DEPTH = 48; /* each of up to 32 layers of a disk lies inside the one above */
 
 /*
  * A zeroed struct is an empty document. Element and attribute names must be literals: they are not checked.

@@ -10,7 +10,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum { COMPUTE_CT_SPEC_BYTES_MAX = 4 << 20 };
+constexpr int COMPUTE_CT_SPEC_BYTES_MAX = 4 << 20;
 
 /* Reads a regular file of at most `limit` bytes. The caller frees the result. Returns NULL on failure. */
 void *compute_ct_file_read(const char *path, size_t limit, size_t *ret_size);

@@ -13,8 +13,11 @@
 #include "tool/ext4.h"
 
 /* Offsets in the volume, as the kernel's documentation of ext4 has them. */
-enum { LOG_BLOCK_SIZE = 0x418, INCOMPATIBLE_FEATURES = 0x460, MMP_BLOCK = 0x568 };
-enum { FEATURE_MMP = 0x100, LOG_BLOCK_SIZE_MAX = 6 };
+constexpr int LOG_BLOCK_SIZE = 0x418;
+constexpr int INCOMPATIBLE_FEATURES = 0x460;
+constexpr int MMP_BLOCK = 0x568;
+constexpr int FEATURE_MMP = 0x100;
+constexpr int LOG_BLOCK_SIZE_MAX = 6;
 static const uint32_t mmp_magic = 0x004D4D50;
 static const uint32_t sequence_max = 0xE24D4D4F; /* higher ones mean "clean" or "fsck runs" */
 

@@ -16,7 +16,7 @@
 #include "io/wait.h"
 #include "tool/ext4.h"
 
-enum { PATH_BYTES = 4096 };
+constexpr int PATH_BYTES = 4096;
 
 enum atl_code compute_ct_mounts_isolate(struct atl_error *err)
 {

@@ -7,7 +7,7 @@
 #include "ct/helper/helper.h"
 #include "io/fs.h"
 
-enum { RULES_BYTES_MAX = 1 << 20 };
+constexpr int RULES_BYTES_MAX = 1 << 20;
 
 #define ZONES "/usr/share/zoneinfo/"
 

@@ -11,7 +11,8 @@
 
 #define CAPABILITY "security.capability"
 
-enum { PATCH_BLOCK = 4096, CAPABILITY_BYTES_MAX = 64 };
+constexpr int PATCH_BLOCK = 4096;
+constexpr int CAPABILITY_BYTES_MAX = 64;
 
 /* The offsets in this file are those of the payload stream. */
 struct compute_ct_unchecked_file {

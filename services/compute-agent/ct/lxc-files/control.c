@@ -9,7 +9,7 @@
 
 #include "ct/lxc-files/files.h"
 
-enum { REPORT_MS = 200 };
+constexpr int REPORT_MS = 200;
 
 static ATL_PRINTF(2, 0) bool send_text(int flags, const char *format, va_list arguments)
 {

@@ -11,8 +11,10 @@
 #include "ct/helper/helper.h"
 
 /* Descriptors inside the sandbox. */
-enum { COMPUTE_CT_CONTROL_FD = 0, COMPUTE_CT_STREAM_FD = 1, COMPUTE_CT_SCRATCH_FD = 4 };
-enum { COMPUTE_CT_DEFER_FD = 4 }; /* a live restore has this socket instead of scratch space */
+constexpr int COMPUTE_CT_CONTROL_FD = 0;
+constexpr int COMPUTE_CT_STREAM_FD = 1;
+constexpr int COMPUTE_CT_SCRATCH_FD = 4;
+constexpr int COMPUTE_CT_DEFER_FD = 4; /* a live restore has this socket instead of scratch space */
 
 /* --- volumes.c --- */
 

@@ -12,7 +12,10 @@
 
 #define CAPABILITIES "security.capability"
 
-enum { WAITERS_MAX = 256, REPORT_MS = 200, DENY_MS = 100, CAPABILITIES_BYTES = 64 };
+constexpr int WAITERS_MAX = 256;
+constexpr int REPORT_MS = 200;
+constexpr int DENY_MS = 100;
+constexpr int CAPABILITIES_BYTES = 64;
 
 struct fill_op {
     struct compute_ct_live *live;

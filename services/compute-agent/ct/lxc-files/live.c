@@ -14,7 +14,7 @@
 #include "io/descriptors.h"
 #include "io/fs.h"
 
-enum { QUEUE_BYTES = 8192 }; /* Linux limits the descriptors that one user has in flight */
+constexpr int QUEUE_BYTES = 8192; /* Linux limits the descriptors that one user has in flight */
 
 /* One datagram from the sandbox: a file with its descriptor, or the error that ends the list. */
 struct notice {

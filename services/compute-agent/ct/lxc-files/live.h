@@ -17,7 +17,9 @@
 
 #include "ct/lxc-files/files.h"
 
-enum { COMPUTE_CT_LOCK_FD = 4, COMPUTE_CT_FANOTIFY_FD = 5 }; /* outside the sandbox */
+/* outside the sandbox */
+constexpr int COMPUTE_CT_LOCK_FD = 4;
+constexpr int COMPUTE_CT_FANOTIFY_FD = 5;
 
 struct compute_ct_live_volume {
     int fd;

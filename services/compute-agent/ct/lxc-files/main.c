@@ -21,7 +21,9 @@
 #include "io/fs.h"
 #include "pure/codec/codec.h"
 
-enum { GIVEN_CONTROL_FD = 3, GIVEN_SCRATCH_FD = 5, NAMES_BYTES_MAX = 16 << 20 };
+constexpr int GIVEN_CONTROL_FD = 3;
+constexpr int GIVEN_SCRATCH_FD = 5;
+constexpr int NAMES_BYTES_MAX = 16 << 20;
 
 struct files_op {
     const Atoll__Lxc__V1__FilesSpec *spec;

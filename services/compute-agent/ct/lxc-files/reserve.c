@@ -4,7 +4,9 @@
 
 #include "ct/lxc-files/live.h"
 
-enum { BLOCK_BYTES = 4096, STEP_BYTES = 2 << 20, MARGIN_BYTES = 4 * STEP_BYTES };
+constexpr int BLOCK_BYTES = 4096;
+constexpr int STEP_BYTES = 2 << 20;
+constexpr int MARGIN_BYTES = 4 * STEP_BYTES;
 
 static uint64_t in_whole_blocks(uint64_t bytes)
 {

@@ -13,7 +13,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { REPORTS_MAX = 20 };
+constexpr int REPORTS_MAX = 20;
 
 struct locked_file {
     const char *path;

@@ -14,7 +14,7 @@
 #include "ct/lxc-files/files.h"
 #include "io/fs.h"
 
-enum { SCRATCH_BLOCK = 4096 };
+constexpr int SCRATCH_BLOCK = 4096;
 
 struct staged {
     struct atl_pxar_entry entry;

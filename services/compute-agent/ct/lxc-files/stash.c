@@ -18,7 +18,7 @@
 #include "io/random.h"
 #include "pure/base/text.h"
 
-enum { OPEN_FOLDERS_MAX = 64 };
+constexpr int OPEN_FOLDERS_MAX = 64;
 
 /* It is random, so that no entry and no mount point has it. The sandbox inherits it. */
 static char stash_name[40];

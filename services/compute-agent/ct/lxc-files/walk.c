@@ -10,7 +10,8 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { EXCLUDE_FILE_MAX = 1 << 20, NAMES_DEFAULT = 1 << 20 };
+constexpr int EXCLUDE_FILE_MAX = 1 << 20;
+constexpr int NAMES_DEFAULT = 1 << 20;
 
 struct walker {
     const struct compute_ct_walk *walk;

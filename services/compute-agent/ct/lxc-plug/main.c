@@ -24,10 +24,11 @@
 #include "io/fs.h"
 #include "pure/codec/codec.h"
 
-#define RESTART_WITHIN (20 * ATL_SECOND)
-#define RETRY_PAUSE    (100 * ATL_MS)
-#define LINKS_WITHIN   (10 * ATL_SECOND)
-enum { REQUEST_BYTES_MAX = 1 << 20, EVENT_WAIT_MS = 100 };
+constexpr atl_ns RESTART_WITHIN = 20 * ATL_SECOND;
+constexpr atl_ns RETRY_PAUSE = 100 * ATL_MS;
+constexpr atl_ns LINKS_WITHIN = 10 * ATL_SECOND;
+constexpr int REQUEST_BYTES_MAX = 1 << 20;
+constexpr int EVENT_WAIT_MS = 100;
 
 struct plugger {
     struct atl_arena arena;

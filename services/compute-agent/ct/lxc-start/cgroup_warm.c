@@ -14,8 +14,8 @@
 #include "io/thread.h"
 #include "io/wait.h"
 
-#define MOVE_PERIOD (4 * ATL_MS)
-enum { MOVES_MAX = 8 };
+constexpr atl_ns MOVE_PERIOD = 4 * ATL_MS;
+constexpr int MOVES_MAX = 8;
 
 /* A line is "NUMBER:CONTROLLERS:PATH". cgroup v2 names no controllers. */
 static int open_own_cgroup(void)

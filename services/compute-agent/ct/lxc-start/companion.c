@@ -9,7 +9,8 @@
 
 #include "ct/lxc-start/start.h"
 
-enum { START_FD = COMPUTE_CT_COMPANION_FD + 1, HIGH_FD = 100 };
+constexpr int START_FD = COMPUTE_CT_COMPANION_FD + 1;
+constexpr int HIGH_FD = 100;
 
 /* The companion must not hold the task's lock, or the pipes on which the task waits. */
 static bool arrange_fds(int start_fd, int keep_fd)

@@ -17,7 +17,11 @@
 #include "io/random.h"
 #include "io/wait.h"
 
-enum { CLIENT_PORT = 546, SERVER_PORT = 547, TRIES = 4, PACKET_MAX = 2048, RETRY_S = 1 };
+constexpr int CLIENT_PORT = 546;
+constexpr int SERVER_PORT = 547;
+constexpr int TRIES = 4;
+constexpr int PACKET_MAX = 2048;
+constexpr int RETRY_S = 1;
 
 struct client {
     const char *interface;

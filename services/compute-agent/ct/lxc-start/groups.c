@@ -12,7 +12,8 @@
 
 #include "ct/lxc-start/start.h"
 
-enum { INIT_GROUPS_MAX = 256, GID_TEXT_BYTES = 11 };
+constexpr int INIT_GROUPS_MAX = 256;
+constexpr int GID_TEXT_BYTES = 11;
 
 static gid_t init_groups[INIT_GROUPS_MAX];
 static size_t init_group_count;

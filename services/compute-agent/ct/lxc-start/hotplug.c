@@ -35,7 +35,7 @@ static enum atl_code enter_namespace(int fd, struct atl_error *err)
 
 /* --- interfaces --- */
 
-enum { WORDS_MAX = 24 };
+constexpr int WORDS_MAX = 24;
 
 bool compute_ct_run_line(char *line, struct atl_error *err)
 {

@@ -26,7 +26,11 @@
 #include "ct/lxc-start/start.h"
 #include "io/fs.h"
 
-enum { I386_MKNOD = 14, I386_MKNODAT = 297, X86_64_MKNOD = 133, X86_64_MKNODAT = 259, CHILD_WITHIN_S = 10 };
+constexpr int I386_MKNOD = 14;
+constexpr int I386_MKNODAT = 297;
+constexpr int X86_64_MKNOD = 133;
+constexpr int X86_64_MKNODAT = 259;
+constexpr int CHILD_WITHIN_S = 10;
 enum { PROC_FD, MEMORY_FD, NOTIFY_FD, PASSED_FDS };
 
 /* The request and the reply of liblxc's seccomp proxy protocol, without a cookie. */
@@ -78,7 +82,7 @@ static bool read_status_number(const char *status, const char *key, int column, 
 /* The functions below return an errno value, or 0. */
 static int read_caller(int proc_fd, struct call *call)
 {
-    enum { FILE_SYSTEM_ID = 3 };
+    constexpr int FILE_SYSTEM_ID = 3;
     char status[8192] = "";
     uint64_t uid = 0;
     uint64_t gid = 0;

@@ -20,7 +20,7 @@
 #include "io/process.h"
 #include "pure/codec/pack.h"
 
-enum { DEFAULT_MTU = 1500 };
+constexpr int DEFAULT_MTU = 1500;
 
 int compute_ct_bridge_mtu(const char *bridge)
 {

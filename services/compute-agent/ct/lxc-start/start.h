@@ -8,7 +8,7 @@
 #include "pure/base/error.h"
 #include "task/task.h"
 
-enum { COMPUTE_CT_HELPER_TASK_TYPES = 1 };
+constexpr int COMPUTE_CT_HELPER_TASK_TYPES = 1;
 extern const struct atl_task_type compute_ct_helper_task_types[COMPUTE_CT_HELPER_TASK_TYPES];
 
 /* Mounts, sets up and starts. The process is in another mount namespace afterwards. */
@@ -37,7 +37,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_run_file(const char *folder, pid_t init,
  * mounted, so that it does not keep them busy. It waits for compute_ct_companion_release(), and then calls fn
  * with a pidfd of the monitor. keep_fd (-1: none) becomes its descriptor COMPUTE_CT_COMPANION_FD.
  */
-enum { COMPUTE_CT_COMPANION_FD = 3 };
+constexpr int COMPUTE_CT_COMPANION_FD = 3;
 typedef void compute_ct_companion_fn(const Atoll__Lxc__V1__StartSpec *spec, int monitor_fd);
 ATL_MUST_CHECK enum atl_code compute_ct_companion_fork(const Atoll__Lxc__V1__StartSpec *spec,
                                                        compute_ct_companion_fn *fn, int keep_fd, int *ret_fd,

@@ -13,11 +13,9 @@
 #include "io/write_behind.h"
 #include "pure/base/text.h"
 
-enum {
-    ENTRIES_MAX = 10000000,
-    TEMPLATE_FD = 4 /* keep_fd of compute_ct_sandbox_run() */,
-    OPEN_FOLDERS_MAX = 32
-};
+constexpr int ENTRIES_MAX = 10000000;
+constexpr int TEMPLATE_FD = 4; /* keep_fd of compute_ct_sandbox_run() */
+, constexpr int OPEN_FOLDERS_MAX = 32;
 
 struct archive *compute_ct_archive_new(void)
 {

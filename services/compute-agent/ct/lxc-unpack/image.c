@@ -12,7 +12,7 @@
 #include "ct/lxc-unpack/unpack.h"
 #include "pure/base/text.h"
 
-enum { LINKS_MAX = 4 };
+constexpr int LINKS_MAX = 4;
 
 bool compute_ct_template_is_image(void)
 {

@@ -8,7 +8,7 @@
 #include "ct/helper/helper.h"
 #include "pure/base/arena.h"
 
-enum { COMPUTE_CT_BLOCK_BYTES = 1 << 18 };
+constexpr int COMPUTE_CT_BLOCK_BYTES = 1 << 18;
 
 struct compute_ct_unpack {
     const Atoll__Lxc__V1__UnpackSpec *spec;

@@ -14,7 +14,8 @@
 #include "io/fs.h"
 #include "pure/base/array.h"
 
-enum { LINE = 128, FAULTS = 4096 };
+constexpr int LINE = 128;
+constexpr int FAULTS = 4096;
 
 /* Reads the start of a file. Returns false if the file is missing or unreadable. */
 static bool read_text(const char *path, char *text, size_t size)

@@ -12,7 +12,7 @@
 #include "io/loop.h"
 #include "tests/fakes/fake_guests.h"
 
-enum { FAKE_FIRST = 200000 }; /* id of the first generated container */
+constexpr int FAKE_FIRST = 200000; /* id of the first generated container */
 
 static const uint64_t default_memory = UINT64_C(512) << 20;
 

@@ -11,7 +11,7 @@
 #include "vm/hardware/hardware.h"
 #include "vm/vm.h"
 
-#define HELP_LIFETIME (60 * ATL_SECOND) /* an upgrade may replace QEMU */
+constexpr atl_ns HELP_LIFETIME = 60 * ATL_SECOND; /* an upgrade may replace QEMU */
 
 enum help_topic { CPU_HELP, MACHINE_HELP };
 

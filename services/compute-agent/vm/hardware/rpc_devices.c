@@ -11,7 +11,7 @@
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"
 
-enum { PCI_IDS_MAX = 8 << 20 };
+constexpr int PCI_IDS_MAX = 8 << 20;
 
 /* --- PCI --- */
 

@@ -15,9 +15,10 @@
 #include "vm/qmp.h"
 #include "vm/volumes/chain.h"
 
-#define POLL_PERIOD (50 * ATL_MS)
+constexpr atl_ns POLL_PERIOD = 50 * ATL_MS;
 
-enum { HEAD_BYTES = 4096, END_TRIES = 100 };
+constexpr int HEAD_BYTES = 4096;
+constexpr int END_TRIES = 100;
 
 /* Reads the XML of the running domain. *ret_xml is "" for a stopped guest. */
 static enum atl_code read_domain(struct compute_vm_task *worker, const char **ret_xml, struct atl_error *err)

@@ -10,7 +10,9 @@
 
 #define NOT_FROZEN "the guest's file systems are not frozen: %s"
 
-enum { PING_S = 15, FREEZE_S = 60, THAW_PATIENCE_S = 3600 };
+constexpr int PING_S = 15;
+constexpr int FREEZE_S = 60;
+constexpr int THAW_PATIENCE_S = 3600;
 
 static enum atl_code ask_agent(struct compute_vm_task *worker, const char *command, int timeout_s,
                                struct atl_error *err)

@@ -24,7 +24,7 @@
 #include "vm/qmp.h"
 #include "vm/volumes/operation.h"
 
-enum { PIPE_BYTES = 1 << 20 };
+constexpr int PIPE_BYTES = 1 << 20;
 static const atl_ns poll_period = 10 * ATL_MS;
 
 struct pump {
@@ -92,7 +92,8 @@ static enum atl_code migrate_into(struct compute_vm_task *worker, int *fd, struc
 
 static enum atl_code write_stream(struct compute_vm_task *worker, int volume, struct atl_error *err)
 {
-    enum { DRAIN_S = 600, CANCEL_S = 5 };
+    constexpr int DRAIN_S = 600;
+    constexpr int CANCEL_S = 5;
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a pipe: %s", strerror(errno));

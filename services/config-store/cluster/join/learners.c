@@ -6,7 +6,7 @@
 #include "io/log.h"
 #include "pure/codec/codec.h"
 
-#define CALL_TIMEOUT (5 * ATL_SECOND)
+constexpr atl_ns CALL_TIMEOUT = 5 * ATL_SECOND;
 /* seconds after the deadline; then any node cleans up, not only the admitting one */
 #define TAKE_OVER_AFTER 15
 

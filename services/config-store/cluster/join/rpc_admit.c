@@ -20,8 +20,8 @@
 #include "pure/formats/stored_format.h"
 #include "view/view.h"
 
-#define CALL_TIMEOUT (5 * ATL_SECOND)
-enum { VMIDS_MAX = 10000 };
+constexpr atl_ns CALL_TIMEOUT = 5 * ATL_SECOND;
+constexpr int VMIDS_MAX = 10000;
 
 struct admission {
     struct config_cluster *cluster;

@@ -12,10 +12,11 @@
 #include "task/wait.h"
 #include "tree/drivers/seal.h"
 
-#define ADMISSION_TIMEOUT (60 * ATL_SECOND)
-#define PROMOTE_TIMEOUT   (120 * ATL_SECOND) /* much longer than the deadline of the admitting node */
-#define RESUME_TIMEOUT    (10 * ATL_SECOND)  /* a removed etcd member exits within this time */
-enum { SECRET_MAX = 1024, RETRY_PAUSE_MS = 500 };
+constexpr atl_ns ADMISSION_TIMEOUT = 60 * ATL_SECOND;
+constexpr atl_ns PROMOTE_TIMEOUT = 120 * ATL_SECOND; /* much longer than the deadline of the admitting node */
+constexpr atl_ns RESUME_TIMEOUT = 10 * ATL_SECOND;   /* a removed etcd member exits within this time */
+constexpr int SECRET_MAX = 1024;
+constexpr int RETRY_PAUSE_MS = 500;
 
 /* --- requests --- */
 

@@ -12,8 +12,10 @@
 #include "pure/codec/codec.h"
 #include "view/view.h"
 
-#define TOKEN_PAUSE (200 * ATL_MS)
-enum { HASH_SIZE = 32, SECRET_BYTES = 16, TOKEN_TRIES = 20 };
+constexpr atl_ns TOKEN_PAUSE = 200 * ATL_MS;
+constexpr int HASH_SIZE = 32;
+constexpr int SECRET_BYTES = 16;
+constexpr int TOKEN_TRIES = 20;
 
 static void hash_secret(const char *secret, uint8_t ret_hash[HASH_SIZE])
 {

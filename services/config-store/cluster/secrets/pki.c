@@ -11,7 +11,8 @@
 #include "core/cluster/rotation.h"
 #include "io/random.h"
 
-enum { SERIAL_BYTES = 16, CLOCK_SKEW = 300 };
+constexpr int SERIAL_BYTES = 16;
+constexpr int CLOCK_SKEW = 300;
 #define CA_SECONDS (INT64_C(7300) * 86400)
 
 const struct config_pki_authority config_pki_current = {.key = "ca.key", .cert = "etcd/ca.pem"};

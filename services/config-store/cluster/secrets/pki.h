@@ -38,7 +38,7 @@ ATL_MUST_CHECK enum atl_code config_pki_sign(const struct config_node_files *nod
                                              const struct config_pki_subject *subject,
                                              struct atl_buf *ret_cert, struct atl_error *err);
 
-enum { CONFIG_KEY_HASH = 32 };
+constexpr int CONFIG_KEY_HASH = 32;
 /* Verifies a request and returns the SHA-256 of its public key. Errors: ATL_E_INVALID "csr". */
 ATL_MUST_CHECK enum atl_code config_pki_key_hash(const char *csr, uint8_t ret_hash[CONFIG_KEY_HASH],
                                                  struct atl_error *err);

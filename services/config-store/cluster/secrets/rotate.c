@@ -14,15 +14,16 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
-#define SOON         (200 * ATL_MS) /* between steps of a rotation */
-#define UPKEEP_EVERY (5 * ATL_SECOND)
-#define LOST_AFTER   (5 * ATL_SECOND) /* read-only for this long: check for a missed rotation */
-#define PROBE_LIMIT  ATL_SECOND
-#define MEMBER_LIMIT (30 * ATL_SECOND)
+constexpr atl_ns SOON = 200 * ATL_MS; /* between steps of a rotation */
+constexpr atl_ns UPKEEP_EVERY = 5 * ATL_SECOND;
+constexpr atl_ns LOST_AFTER = 5 * ATL_SECOND; /* read-only for this long: check for a missed rotation */
+constexpr atl_ns PROBE_LIMIT = ATL_SECOND;
+constexpr atl_ns MEMBER_LIMIT = 30 * ATL_SECOND;
 /* The witness loses its vote for some seconds while certificates change, and it applies each phase last. */
-#define WITNESS_SILENCE      (15 * ATL_SECOND)
-#define SYSTEMD_RESTART_TIME (5 * ATL_SECOND) /* with systemd, the new pid is not known */
-enum { RESEAL_FILES = 50, RESEAL_BYTES = 256 << 10 };
+constexpr atl_ns WITNESS_SILENCE = 15 * ATL_SECOND;
+constexpr atl_ns SYSTEMD_RESTART_TIME = 5 * ATL_SECOND; /* with systemd, the new pid is not known */
+constexpr int RESEAL_FILES = 50;
+constexpr int RESEAL_BYTES = 256 << 10;
 
 enum purpose { TO_ROTATE, TO_CATCH_UP, TO_RENEW };
 

@@ -7,7 +7,7 @@
 #include "cluster/internal.h"
 #include "cluster/secrets/secrets.h"
 
-#define CALL_DEADLINE (5 * ATL_SECOND)
+constexpr atl_ns CALL_DEADLINE = 5 * ATL_SECOND;
 
 /* --- answering --- */
 

@@ -9,7 +9,8 @@
 #include "cluster/secrets/pki.h"
 #include "core/cluster/rotation.h"
 
-enum { CONFIG_AUTHKEY_BYTES = 256, CONFIG_AUTHKEY_MAX = 1024 };
+constexpr int CONFIG_AUTHKEY_BYTES = 256;
+constexpr int CONFIG_AUTHKEY_MAX = 1024;
 
 struct config_secrets {
     uint64_t generation;

@@ -14,10 +14,10 @@
 #include "io/wait.h"
 #include "rest/peer.h"
 
-#define BUSY_LIMIT  (120 * ATL_SECOND)
-#define TAKEN_LIMIT (15 * ATL_SECOND)
-#define VOTE_LIMIT  (60 * ATL_SECOND)
-enum { PAUSE_MS = 200 };
+constexpr atl_ns BUSY_LIMIT = 120 * ATL_SECOND;
+constexpr atl_ns TAKEN_LIMIT = 15 * ATL_SECOND;
+constexpr atl_ns VOTE_LIMIT = 60 * ATL_SECOND;
+constexpr int PAUSE_MS = 200;
 
 struct join_op {
     struct config_node_files current; /* DIR */

@@ -13,9 +13,9 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
-#define CALL_TIMEOUT  (5 * ATL_SECOND)
-#define PROBE_TIMEOUT (2 * ATL_SECOND)
-enum { GATEWAYS_MAX = 8 };
+constexpr atl_ns CALL_TIMEOUT = 5 * ATL_SECOND;
+constexpr atl_ns PROBE_TIMEOUT = 2 * ATL_SECOND;
+constexpr int GATEWAYS_MAX = 8;
 
 Atoll__Cluster__V1__Witness *config_witness_read(const struct config_cluster *cluster,
                                                  struct atl_arena *arena)

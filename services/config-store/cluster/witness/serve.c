@@ -16,12 +16,13 @@
 #include "io/process.h"
 #include "rest/peer.h"
 
-#define TICK          (500 * ATL_MS)
-#define SYNC_EVERY    (2 * ATL_SECOND)
-#define RESTART_DELAY ATL_SECOND /* after a program has exited unexpectedly */
-#define END_LIMIT     (10 * ATL_SECOND)
-#define BACK_LIMIT    (20 * ATL_SECOND)
-enum { ANSWER_SECONDS = 5, ARGS_MAX = 8 };
+constexpr atl_ns TICK = 500 * ATL_MS;
+constexpr atl_ns SYNC_EVERY = 2 * ATL_SECOND;
+constexpr atl_ns RESTART_DELAY = ATL_SECOND; /* after a program has exited unexpectedly */
+constexpr atl_ns END_LIMIT = 10 * ATL_SECOND;
+constexpr atl_ns BACK_LIMIT = 20 * ATL_SECOND;
+constexpr int ANSWER_SECONDS = 5;
+constexpr int ARGS_MAX = 8;
 
 struct program {
     struct serve_op *serve_op;

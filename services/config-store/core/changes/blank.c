@@ -5,7 +5,7 @@
 #include "pure/codec/codec.h"
 #include "pure/formats/lines.h"
 
-enum { BLANKED_MAX = 1000 };
+constexpr int BLANKED_MAX = 1000;
 
 struct atl_list config_blanked_ids(const struct config_file *file, struct atl_arena *arena)
 {

@@ -15,7 +15,9 @@
 /* A node exists while it has a file here. */
 #define NODE_RECORDS ".state/directory/"
 
-enum { ENTRY_BYTES_MAX = 128 << 10, DIFFERENCE_BYTES = 16, KEY_BYTES_MAX = 1100 };
+constexpr int ENTRY_BYTES_MAX = 128 << 10;
+constexpr int DIFFERENCE_BYTES = 16;
+constexpr int KEY_BYTES_MAX = 1100;
 
 /* --- sheets --- */
 
@@ -233,7 +235,9 @@ bool config_changes_wants(const char *path, bool is_deleted)
 /* Users see a placeholder of the bin as a guest that is gone. A file with further settings is a guest. */
 static void skip_placeholder(struct config_version *version, struct atl_arena *arena)
 {
-    enum { LINES_MAX = 6, BYTES_MAX = 512 }; /* with the name and the identity */
+    /* with the name and the identity */
+    constexpr int LINES_MAX = 6;
+    constexpr int BYTES_MAX = 512;
     size_t lines = 0;
     if (version->bytes == NULL || version->size > BYTES_MAX)
         return;

@@ -8,7 +8,7 @@
 #include "pure/formats/lines.h"
 #include "pure/formats/url.h"
 
-enum { VALUE_BYTES_MAX = 32 << 10 };
+constexpr int VALUE_BYTES_MAX = 32 << 10;
 
 static const char *const secret_words[] = {"passw", "passphrase", "secret", "token", "apikey", "api_key"};
 
@@ -23,7 +23,7 @@ bool config_is_secret_key(const char *key)
 /* Finds "password=..." and "Token: ..." in options and notes. */
 static bool assigns_secret(const char *text)
 {
-    enum { ENDING_MAX = 16 };
+    constexpr int ENDING_MAX = 16;
     for (size_t i = 0; i < ATL_COUNT(secret_words); i++) {
         for (const char *at = text; (at = strcasestr(at, secret_words[i])) != NULL; at++) {
             const char *end = at + strlen(secret_words[i]);

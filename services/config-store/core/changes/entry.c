@@ -10,7 +10,9 @@
 #include "pure/base/upid.h"
 #include "pure/formats/utf8.h"
 
-enum { ID_BYTES_MAX = 64, SUMMARY_BYTES = 160, SHOWN_CHARACTERS = 60 };
+constexpr int ID_BYTES_MAX = 64;
+constexpr int SUMMARY_BYTES = 160;
+constexpr int SHOWN_CHARACTERS = 60;
 
 bool config_change_id_from_text(const char *text, struct config_change_id *ret_id)
 {

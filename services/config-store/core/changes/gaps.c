@@ -9,7 +9,8 @@
 #include "pure/base/text.h"
 #include "pure/codec/pack.h"
 
-enum { GAPS_MAX = 32, SCOPES_MAX = 100 };
+constexpr int GAPS_MAX = 32;
+constexpr int SCOPES_MAX = 100;
 
 static int compare_ends(const Atoll__Bus__V1__Revision *left, const Atoll__Bus__V1__Revision *right)
 {

@@ -10,7 +10,7 @@
 #include "pure/formats/lines.h"
 #include "pure/formats/url.h"
 
-enum { LINE_PARTS_MAX = 10 };
+constexpr int LINE_PARTS_MAX = 10;
 
 /* The parts after the id. "*PREFIX" is a list with a key for each item, and "!NAME" is secret. */
 static const struct account_line {
@@ -40,7 +40,7 @@ static void write_part(struct config_sheet *sheet, enum config_side side, const 
 /* "acl:PROPAGATE:PATHS:SUBJECTS:ROLES". Each path is an object, and each subject a key with its roles. */
 static void write_permissions(struct config_sheets *sheets, enum config_side side, char **parts)
 {
-    enum { PAIRS_MAX = 100000 };
+    constexpr int PAIRS_MAX = 100000;
     struct atl_arena *arena = sheets->arena;
     const struct atl_list paths = atl_list_from_text(parts[2], arena);
     const struct atl_list subjects = atl_list_from_text(parts[3], arena);

@@ -77,7 +77,7 @@ static bool may_read_account(struct atl_subject *subject, const char *name, atl_
 static enum atl_code check_readable(struct config_viewer *viewer, const Atoll__Changes__V1__Stored *stored,
                                     struct atl_error *err)
 {
-    enum { PRIVILEGES_MAX = 3 };
+    constexpr int PRIVILEGES_MAX = 3;
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const char *object = stored->entry->object;
     const struct config_change_kind kind = config_change_kind_of(object);

@@ -8,7 +8,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/stored_format.h"
 
-enum { NAME_MAX_BYTES = 64 };
+constexpr int NAME_MAX_BYTES = 64;
 
 bool config_backup_covers(const char *path)
 {

@@ -7,7 +7,8 @@
 #include "pure/base/text.h"
 #include "pure/formats/format.h"
 
-enum { QUOTA_BYTES_GIB = 2, SNAPSHOT_COUNT = 10000 };
+constexpr int QUOTA_BYTES_GIB = 2;
+constexpr int SNAPSHOT_COUNT = 10000;
 
 static const char *const states[CONFIG_CLUSTER_STATES] = {[CONFIG_ALONE] = "alone",
                                                           [CONFIG_MOVING] = "moving",

@@ -9,17 +9,15 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum {
-    CONFIG_ETCD_CLIENT_PORT = 2379,
-    CONFIG_ETCD_PEER_PORT = 2380,
-    CONFIG_ETCD_HEARTBEAT_MS = 50,
-    CONFIG_ETCD_ELECTION_MS = 500,
-    CONFIG_GATEWAY_PORT = 8006,
-    CONFIG_ADDRESS_SIZE = 64,
-    CONFIG_FINGERPRINT_SIZE = 96, /* 32 bytes as AA:BB:..., and the NUL */
-    CONFIG_JOIN_ID = 8,           /* digits of the token id, its file name in the tree */
-    CONFIG_JOIN_SECRET_SIZE = 48, /* "ID.SECRET" and the NUL */
-};
+constexpr int CONFIG_ETCD_CLIENT_PORT = 2379;
+constexpr int CONFIG_ETCD_PEER_PORT = 2380;
+constexpr int CONFIG_ETCD_HEARTBEAT_MS = 50;
+constexpr int CONFIG_ETCD_ELECTION_MS = 500;
+constexpr int CONFIG_GATEWAY_PORT = 8006;
+constexpr int CONFIG_ADDRESS_SIZE = 64;
+constexpr int CONFIG_FINGERPRINT_SIZE = 96; /* 32 bytes as AA:BB:..., and the NUL */
+constexpr int CONFIG_JOIN_ID = 8;           /* digits of the token id, its file name in the tree */
+constexpr int CONFIG_JOIN_SECRET_SIZE = 48; /* "ID.SECRET" and the NUL */
 
 /* The membership state of this node. Without cluster.conf, it is standalone. */
 enum config_cluster_state {

@@ -6,7 +6,8 @@
 #include "pure/base/array.h"
 #include "pure/base/number.h"
 
-enum { DEPTH_MAX = 3, LINE_MAX_BYTES = 256 };
+constexpr int DEPTH_MAX = 3;
+constexpr int LINE_MAX_BYTES = 256;
 
 /* --- reading ----------------------------------------------------------------------------------------------
  */

@@ -11,16 +11,15 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum {
-    CONFIG_LINKS_MAX = 2,
-    CONFIG_NODES_MAX = 64,
-    CONFIG_VOTERS_MAX = 7, /* only the first nodes vote, in corosync and in etcd */
-    CONFIG_TOKEN_MS = 1000,
-    CONFIG_TOKEN_COEFFICIENT_MS = 125,
-    CONFIG_QDEVICE_TIMEOUT_MS = 2000, /* heartbeat; the witness is lost after 0.8 x 1.5 times this */
-    /* wait for its vote in a membership change; must exceed the above */
-    CONFIG_QDEVICE_SYNC_TIMEOUT_MS = 6000,
-};
+constexpr int CONFIG_LINKS_MAX = 2;
+constexpr int CONFIG_NODES_MAX = 64;
+constexpr int CONFIG_VOTERS_MAX = 7; /* only the first nodes vote, in corosync and in etcd */
+constexpr int CONFIG_TOKEN_MS = 1000;
+constexpr int CONFIG_TOKEN_COEFFICIENT_MS = 125;
+constexpr int CONFIG_QDEVICE_TIMEOUT_MS =
+    2000; /* heartbeat; the witness is lost after 0.8 x 1.5 times this */
+/* wait for its vote in a membership change; must exceed the above */
+constexpr int CONFIG_QDEVICE_SYNC_TIMEOUT_MS = 6000;
 /* The name of the witness in etcd, in certificates and in `.state/`. It is not a valid node name. */
 #define CONFIG_WITNESS "_witness"
 

@@ -401,7 +401,7 @@ static void bring_ha_resources(const struct joining *joining)
 
 static enum atl_code report_collisions(const struct joining *joining, struct atl_error *err)
 {
-    enum { NAMED_MAX = 4 };
+    constexpr int NAMED_MAX = 4;
     const struct atl_list *collisions = &joining->collisions;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     if (collisions->count == 0)

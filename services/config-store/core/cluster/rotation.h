@@ -75,7 +75,7 @@ struct config_rotation_act {
  */
 struct config_rotation_act config_rotation_next(const struct config_rotation_view *view);
 
-enum { CONFIG_CA_KEY_HOLDERS = 3 };
+constexpr int CONFIG_CA_KEY_HOLDERS = 3;
 /*
  * Returns whether a returning node may adopt this generation for good. In SPREAD, it can still be abandoned.
  */

@@ -23,7 +23,7 @@ enum config_voter_act {
     CONFIG_VOTER_WIPE,   /* delete the data of an etcd that is no longer a member */
 };
 
-enum { CONFIG_VOTER_SURE = 3 }; /* unlisted_count at which the data is wiped */
+constexpr int CONFIG_VOTER_SURE = 3; /* unlisted_count at which the data is wiped */
 
 enum config_voter_act config_voter_next(const struct config_voter_view *view);
 

@@ -6,7 +6,7 @@
 #include "core/tree/options.h"
 #include "pure/base/number.h"
 
-enum { LINE_SIZE = 32 };
+constexpr int LINE_SIZE = 32;
 
 enum atl_code config_witness_conf_read(const char *text, struct config_witness_conf *ret_conf,
                                        struct atl_error *err)

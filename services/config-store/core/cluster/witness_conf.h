@@ -5,7 +5,7 @@
 #include "core/cluster/cluster_conf.h"
 #include "core/cluster/rotation.h"
 
-enum { CONFIG_GATEWAYS_SIZE = 2048 };
+constexpr int CONFIG_GATEWAYS_SIZE = 2048;
 
 struct config_witness_conf {
     char cluster[64];

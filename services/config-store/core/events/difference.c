@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-enum { MEMBERS_MAX = 128 };
+constexpr int MEMBERS_MAX = 128;
 
 struct member {
     const char *text;   /* "key":value */

@@ -11,7 +11,7 @@
 #include "pure/base/upid.h"
 #include "pure/codec/json_write.h"
 
-enum { EVENT_OVERHEAD_BYTES = 64 }; /* id and name */
+constexpr int EVENT_OVERHEAD_BYTES = 64; /* id and name */
 
 struct entry {
     struct config_entry_scope scope;

@@ -7,7 +7,8 @@
 #include "pure/base/number.h"
 #include "pure/formats/lines.h"
 
-enum { Z85_GROUP = 5, WORDS_MAX = 5 };
+constexpr int Z85_GROUP = 5;
+constexpr int WORDS_MAX = 5;
 
 bool config_event_key_valid(const char *text)
 {

@@ -12,7 +12,8 @@
 
 #define CONFIG_EVENT_KEYS_FILE "priv/events.cfg"
 
-enum { CONFIG_EVENT_KEYS_MAX = 64, CONFIG_EVENT_KEY_LENGTH = 40 };
+constexpr int CONFIG_EVENT_KEYS_MAX = 64;
+constexpr int CONFIG_EVENT_KEY_LENGTH = 40;
 
 struct config_event_key {
     const char *name;

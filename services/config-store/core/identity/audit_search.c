@@ -6,7 +6,7 @@
 #include "atoll/access/v1/audit.msg.h"
 #include "pure/codec/codec.h"
 
-enum { LIMIT_DEFAULT = 100 };
+constexpr int LIMIT_DEFAULT = 100;
 
 static size_t limit_of(const struct config_audit_search *search)
 {

@@ -17,13 +17,11 @@
  */
 #define CONFIG_RECOVERY_HMAC "hmac:"
 
-enum {
-    CONFIG_FACTORS_MAX = 16,
-    CONFIG_TOTP_FAILURES_MAX = 8,
-    CONFIG_FACTOR_FAILURES_MAX = 100,
-    CONFIG_FACTOR_LOCK_S = 3600,
-    CONFIG_RECOVERY_KEYS = 10,
-};
+constexpr int CONFIG_FACTORS_MAX = 16;
+constexpr int CONFIG_TOTP_FAILURES_MAX = 8;
+constexpr int CONFIG_FACTOR_FAILURES_MAX = 100;
+constexpr int CONFIG_FACTOR_LOCK_S = 3600;
+constexpr int CONFIG_RECOVERY_KEYS = 10;
 
 char *config_factors_path(const char *user, struct atl_arena *arena);
 /* Returns no factors for a text that cannot be read, so that the login fails. */

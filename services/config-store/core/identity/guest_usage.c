@@ -11,7 +11,9 @@
 #include "pure/config/files.h"
 #include "pure/formats/lines.h"
 
-enum { MEMORY_DEFAULT_MIB = 512, MIB = 1 << 20, COUNT_MAX = 1 << 20 };
+constexpr int MEMORY_DEFAULT_MIB = 512;
+constexpr int MIB = 1 << 20;
+constexpr int COUNT_MAX = 1 << 20;
 #define AMOUNT_MAX 1e12 /* sums of these cannot overflow */
 
 struct part { /* one section of the file; 0: not set */

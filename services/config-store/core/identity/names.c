@@ -6,7 +6,7 @@
 #include "pure/access/acl.h"
 #include "pure/formats/lines.h"
 
-enum { NAME_BYTES_MAX = 128 };
+constexpr int NAME_BYTES_MAX = 128;
 
 bool config_name_has_dots(const char *name)
 {

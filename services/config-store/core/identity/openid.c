@@ -10,7 +10,8 @@
 #include "pure/formats/json_read.h"
 #include "pure/formats/url.h"
 
-enum { CLOCK_SKEW_S = 60, GROUPS_MAX = 1000 };
+constexpr int CLOCK_SKEW_S = 60;
+constexpr int GROUPS_MAX = 1000;
 
 /* --- the request --- */
 

@@ -9,7 +9,8 @@
 
 #define SECTION_TYPE "limits"
 
-enum { MIB = 1 << 20, ROUNDING_MIB = 8 };
+constexpr int MIB = 1 << 20;
+constexpr int ROUNDING_MIB = 8;
 
 static const struct {
     const char *setting;
@@ -122,7 +123,7 @@ static int64_t whole_mib(uint64_t bytes)
 
 struct config_op config_pool_reserve(const struct config_pools *pools, uint32_t vmid, uint64_t more_bytes)
 {
-    enum { LIFETIME_S = 3600 }; /* in case its task is killed */
+    constexpr int LIFETIME_S = 3600; /* in case its task is killed */
     struct atl_arena *arena = pools->limits.arena;
     const char *text =
         atl_arena_format(arena, "%" PRId64 " %" PRId64 "\n",

@@ -7,7 +7,7 @@
 
 #define CONFIG_DOMAINS "domains.cfg"
 
-enum { CONFIG_REALMS_MAX = 64 };
+constexpr int CONFIG_REALMS_MAX = 64;
 
 /* A change leaves a realm with all that its type needs, and nothing else. A new default replaces the old one.
  */

@@ -9,7 +9,8 @@
 /*
  * The check of one change runs in the event loop, so its work is bounded. A step examines one rule or group.
  */
-enum { STEPS_MAX = 50000000, STEPS_PER_PATH = 32 };
+constexpr int STEPS_MAX = 50000000;
+constexpr int STEPS_PER_PATH = 32;
 
 static atl_privs modify_privilege(void)
 {

@@ -7,7 +7,7 @@
 
 #include "pure/access/ticket.h"
 
-enum { CONFIG_SIGNED_LIFE_S = 600 };
+constexpr int CONFIG_SIGNED_LIFE_S = 600;
 
 struct config_signer {
     const uint8_t *key; /* ATL_CSRF_KEY_SIZE bytes */

@@ -6,7 +6,9 @@
 #include "pure/base/buf.h"
 #include "pure/formats/utf8.h"
 
-enum { FINAL_SIGMA = 0x3c2, SIGMA = 0x3c3, MALFORMED = 0x110000 };
+constexpr int FINAL_SIGMA = 0x3c2;
+constexpr int SIGMA = 0x3c3;
+constexpr int MALFORMED = 0x110000;
 
 /* Each capital has as many bytes in UTF-8 as its small letter. With step 2, both kinds alternate. */
 static const struct {

@@ -13,7 +13,9 @@
 #include "pure/formats/format.h"
 #include "pure/formats/utf8.h"
 
-enum { CHANGES_SHOWN = 500, EMAIL_MAX = 254, PROPERTY_MAX = 1024 };
+constexpr int CHANGES_SHOWN = 500;
+constexpr int EMAIL_MAX = 254;
+constexpr int PROPERTY_MAX = 1024;
 
 /* --- options --- */
 
@@ -94,7 +96,8 @@ const char *config_sync_property(const char *property, const char *value)
 
 bool config_account_is_disabled(const struct config_account_state *state, int64_t now)
 {
-    enum { ACCOUNT_DISABLE = 2, TICKS_PER_S = 10000000 };
+    constexpr int ACCOUNT_DISABLE = 2;
+    constexpr int TICKS_PER_S = 10000000;
     static const int64_t from_1601_to_1970_s = 11644473600;
     int64_t control = 0;
     int64_t expires = 0; /* 0 and the largest value: never */

@@ -11,7 +11,11 @@
 #include "pure/codec/codec.h"
 #include "pure/formats/url.h"
 
-enum { SECRET_BYTES_MIN = 10, PERIOD_S_MIN = 10, PERIOD_S_MAX = 300, DIGITS_MIN = 6, DIGITS_MAX = 8 };
+constexpr int SECRET_BYTES_MIN = 10;
+constexpr int PERIOD_S_MIN = 10;
+constexpr int PERIOD_S_MAX = 300;
+constexpr int DIGITS_MIN = 6;
+constexpr int DIGITS_MAX = 8;
 
 struct totp {
     const char *secret; /* base32 */

@@ -5,7 +5,7 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { CONFIG_TOTP_SECRET_SIZE = 20 };
+constexpr int CONFIG_TOTP_SECRET_SIZE = 20;
 
 /* Returns the URI of a new factor, in the arena. */
 char *config_totp_uri(const char *user, const uint8_t random[CONFIG_TOTP_SECRET_SIZE],

@@ -99,7 +99,7 @@ bool config_entry_is_on(const struct config_entry *entry, const char *key)
 
 uint32_t config_entry_number(const struct config_entry *entry, const char *key)
 {
-    enum { SEARCHED_LINES_MAX = 4096 };
+    constexpr int SEARCHED_LINES_MAX = 4096;
     if (entry == NULL)
         return 0;
     for (uint32_t i = entry->number + 1;

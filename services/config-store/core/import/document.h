@@ -11,7 +11,7 @@
 #include "pure/formats/warnings.h"
 
 /* The limit of the largest file in the tree. A larger document is unreadable and empty. */
-enum { CONFIG_DOC_BYTES_MAX = CONFIG_ACCOUNT_BYTES_MAX };
+constexpr int CONFIG_DOC_BYTES_MAX = CONFIG_ACCOUNT_BYTES_MAX;
 
 struct config_doc;
 

@@ -2,7 +2,7 @@
 #ifndef CONFIG_CORE_IMPORT_FILES_H
 #define CONFIG_CORE_IMPORT_FILES_H
 
-enum { CONFIG_SOURCE_BYTES_MAX = 256 << 20 }; /* of an upload, and of all files in it */
+constexpr int CONFIG_SOURCE_BYTES_MAX = 256 << 20; /* of an upload, and of all files in it */
 
 #define CONFIG_IMPORT_REPORT "report"
 #define CONFIG_IMPORT_EXPORT "export.tar.gz"

@@ -8,7 +8,9 @@
 #include "pure/base/fnv.h"
 #include "pure/base/upid.h"
 
-enum { PRIORITY_ERROR = 3, PRIORITY_WARNING = 4, PRIORITY_INFO = 6 };
+constexpr int PRIORITY_ERROR = 3;
+constexpr int PRIORITY_WARNING = 4;
+constexpr int PRIORITY_INFO = 6;
 
 static Atoll__Metrics__V1__LogRow *new_entry(const struct config_task_row *task, bool end,
                                              struct atl_arena *arena)

@@ -5,7 +5,8 @@
 #include "atoll/metrics/v1/metrics.pb-c.h"
 #include "core/metrics/sample.h"
 
-enum { CONFIG_RECENT_MAX = 8192, CONFIG_RECENT_S = 1800 };
+constexpr int CONFIG_RECENT_MAX = 8192;
+constexpr int CONFIG_RECENT_S = 1800;
 
 /* A queue with the newest CONFIG_RECENT_MAX samples of the last CONFIG_RECENT_S. All zero is empty. */
 struct config_recent {

@@ -10,7 +10,7 @@ void config_prometheus_write(struct config_samples *samples, struct atl_subject 
 
 /* Each object has these two metrics besides its figures. The second has the labels that describe it. */
 extern const struct config_metric config_metric_up, config_metric_info;
-enum { CONFIG_INFO_LABELS = 10 };
+constexpr int CONFIG_INFO_LABELS = 10;
 struct config_label {
     const char *name;
     const char *value; /* NULL: the object has no such label */

@@ -11,7 +11,7 @@
 #include "core/metrics/sample.h"
 #include "pure/codec/contract.h"
 
-enum { CONFIG_HISTORY_NAME_MAX = 200 };
+constexpr int CONFIG_HISTORY_NAME_MAX = 200;
 
 /* Appends "node-NODE", "guest-VMID" or "storage-NODE@STORAGE". A guest's name does not depend on its node. */
 void config_history_name(struct atl_buf *out, enum config_kind kind, const char *node, const char *storage,

@@ -5,7 +5,7 @@
 #include "core/metrics/formats.h"
 
 /* A request has this many bytes more than its lines. */
-enum { CONFIG_OTLP_FRAME_BYTES = 21 };
+constexpr int CONFIG_OTLP_FRAME_BYTES = 21;
 
 struct config_otlp_pairs {
     struct config_label *items;

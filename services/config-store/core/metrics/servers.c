@@ -10,8 +10,11 @@
 #include "pure/formats/lines.h"
 #include "pure/formats/url.h"
 
-enum { MTU_DEFAULT = 1500, UDP_HEADERS_BYTES = 48, BODY_DEFAULT_BYTES = 25000000 };
-enum { OTLP_BODY_DEFAULT_BYTES = 10000000, OTLP_TIMEOUT_DEFAULT_S = 5 };
+constexpr int MTU_DEFAULT = 1500;
+constexpr int UDP_HEADERS_BYTES = 48;
+constexpr int BODY_DEFAULT_BYTES = 25000000;
+constexpr int OTLP_BODY_DEFAULT_BYTES = 10000000;
+constexpr int OTLP_TIMEOUT_DEFAULT_S = 5;
 
 static bool is_complete(const struct atl_section *section)
 {

@@ -6,7 +6,7 @@
 #include "pure/config/collection.h"
 
 #define CONFIG_SERVERS_FILE "status.cfg"
-enum { CONFIG_SERVERS_MAX = 16 };
+constexpr int CONFIG_SERVERS_MAX = 16;
 
 extern const struct atl_collection config_metric_servers;
 

@@ -113,7 +113,7 @@ bool config_value_known(double value)
 
 void config_value_write(struct atl_buf *out, double value)
 {
-    enum { SCALE = 1000000 };
+    constexpr int SCALE = 1000000;
     atl_assert(config_value_known(value));
     uint64_t whole = (uint64_t)value;
     uint32_t fraction = (uint32_t)((value - (double)whole) * (double)SCALE + 0.5);

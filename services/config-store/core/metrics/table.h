@@ -65,7 +65,7 @@ struct config_timeframe {
     uint32_t rows;
     bool nodes_only;
 };
-enum { CONFIG_TIMEFRAMES = 6 };
+constexpr int CONFIG_TIMEFRAMES = 6;
 extern const struct config_timeframe config_timeframes[CONFIG_TIMEFRAMES];
 
 /* These return NULL for an unknown name. */

@@ -8,7 +8,7 @@
 #include "pure/config/exemptions.h"
 #include "pure/config/files.h"
 
-enum { ZONE_NAME_MAX = 16 };
+constexpr int ZONE_NAME_MAX = 16;
 
 /* The nodes ignore a zone with another name, and the file of exemptions could not hold that name. */
 static bool is_zone_name(const char *name)

@@ -12,7 +12,7 @@
 #include "pure/codec/guest_identity.h"
 #include "pure/codec/pack.h"
 
-enum { MEMBER_READY_PHASE = 1 };
+constexpr int MEMBER_READY_PHASE = 1;
 
 struct stored_member {
     Atoll__Fleet__V1__Record *record;

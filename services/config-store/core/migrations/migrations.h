@@ -32,7 +32,7 @@ bool config_migration_has_begun(const struct config_tree *tree);
 const char *config_migration_plan(const struct config_tree *tree, uint32_t target, struct config_ops *ops);
 
 /* More steps than these mean that a migration does not recognise its own result. */
-enum { CONFIG_MIGRATION_STEPS_MAX = 100000 };
+constexpr int CONFIG_MIGRATION_STEPS_MAX = 100000;
 
 /* Migrates a tree that no backend holds. Errors: ATL_E_STATE, and those of config_tree_apply(). */
 ATL_MUST_CHECK enum atl_code config_migrate_tree(struct config_tree *tree, uint32_t target,

@@ -9,7 +9,7 @@
 #include "pure/codec/codec.h"
 #include "pure/codec/json_write.h"
 
-enum { LOG_ENTRIES = 50 };
+constexpr int LOG_ENTRIES = 50;
 
 static void add_quoted(struct atl_buf *out, const char *before, const char *text)
 {

@@ -7,7 +7,7 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum { WORD_BYTES_MAX = 255 };
+constexpr int WORD_BYTES_MAX = 255;
 
 bool config_txn_needs_author(const struct config_txn *txn)
 {

@@ -11,7 +11,8 @@
 #include "pure/config/files.h"
 #include "pure/config/references.h"
 
-enum { PAGE_FILES = 200, PAGE_ENTRIES_MAX = 1000 };
+constexpr int PAGE_FILES = 200;
+constexpr int PAGE_ENTRIES_MAX = 1000;
 
 struct search {
     const struct config_tree *tree;

@@ -12,7 +12,7 @@
 #include "pure/base/text.h"
 #include "pure/config/files.h"
 
-enum { PER_FILE = 8 };
+constexpr int PER_FILE = 8;
 
 struct lines {
     char *items[PER_FILE + 1];

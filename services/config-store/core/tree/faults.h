@@ -6,10 +6,8 @@
 #include "pure/access/acl.h"
 #include "pure/formats/warnings.h"
 
-enum {
-    CONFIG_FAULTS_LISTED = 30,   /* lines of one list */
-    CONFIG_FAULTS_GUESTS = 1024, /* faulty guests that one list looks at */
-};
+constexpr int CONFIG_FAULTS_LISTED = 30;   /* lines of one list */
+constexpr int CONFIG_FAULTS_GUESTS = 1024; /* faulty guests that one list looks at */
 
 /* Adds the warnings of the reader of that path. Returns false if `atoll store` does not check the file. */
 bool config_file_check(const char *path, const void *bytes, size_t size, struct atl_warnings *warnings);

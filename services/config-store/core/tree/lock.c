@@ -6,7 +6,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "pure/codec/codec.h"
 
-enum { TTL_MAX_MS = 3600 * 1000 };
+constexpr int TTL_MAX_MS = 3600 * 1000;
 
 static bool word_valid(const char *text, size_t longest)
 {

@@ -7,7 +7,8 @@
 #include "core/tree/tree.h"
 #include "pure/base/arena.h"
 
-enum { CONFIG_LOCK_NAME_MAX = 96, CONFIG_LOCK_OWNER_MAX = 120 };
+constexpr int CONFIG_LOCK_NAME_MAX = 96;
+constexpr int CONFIG_LOCK_OWNER_MAX = 120;
 #define CONFIG_LOCK_FOLDER ".state/lock/"
 
 enum config_lock_verdict {

@@ -26,7 +26,8 @@ void config_ops_delete(struct config_ops *ops, const char *path)
 struct config_txn config_ops_txn(const struct config_ops *ops, size_t from)
 {
     /* The store adds identities and copies of keys, so half of a transaction stays free. */
-    enum { OPS_MAX = CONFIG_TXN_OPS_MAX / 2, BYTES_MAX = CONFIG_TXN_BYTES_MAX / 2 };
+    constexpr int OPS_MAX = CONFIG_TXN_OPS_MAX / 2;
+    constexpr int BYTES_MAX = CONFIG_TXN_BYTES_MAX / 2;
     atl_assert(from < ops->count);
     struct config_txn txn = {.ops = &ops->items[from], .op_count = 1};
     size_t bytes = txn.ops[0].size;

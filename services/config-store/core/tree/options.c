@@ -6,7 +6,8 @@
 #include "core/tree/datacenter.h"
 #include "pure/access/retired.h"
 
-enum { NEXT_LOWER = 100, NEXT_UPPER = 1000000 };
+constexpr int NEXT_LOWER = 100;
+constexpr int NEXT_UPPER = 1000000;
 
 bool config_line_value(const char *text, const char *key, char *ret_value, size_t size)
 {

@@ -103,7 +103,7 @@ bool config_path_below(const char *path, const char *prefix)
 
 /* --- access rights of services -------------------------------------------------------------------------- */
 
-enum { PATTERNS_MAX = 16 };
+constexpr int PATTERNS_MAX = 16;
 
 struct rights {
     const char *service;

@@ -4,13 +4,11 @@
 
 #include "pure/base/error.h"
 
-enum {
-    CONFIG_PATH_MAX = 1024,
-    CONFIG_PART_MAX = 255,
-    CONFIG_VMID_MIN = 100,
-    CONFIG_VMID_MAX = 999999999,
-    CONFIG_NODE_MAX = 63
-};
+constexpr int CONFIG_PATH_MAX = 1024;
+constexpr int CONFIG_PART_MAX = 255;
+constexpr int CONFIG_VMID_MIN = 100;
+constexpr int CONFIG_VMID_MAX = 999999999;
+constexpr int CONFIG_NODE_MAX = 63;
 
 /*
  * A path consists of parts joined by '/', with no slash at either end. A part has 1 to 255 printable ASCII

@@ -13,7 +13,8 @@
 #define USERS    "user.cfg"
 #define STORAGES "/storage/"
 
-enum { NOTES_MAX = 20, SEARCHED_NAMES_MAX = 8 };
+constexpr int NOTES_MAX = 20;
+constexpr int SEARCHED_NAMES_MAX = 8;
 
 struct text {
     const char *bytes;

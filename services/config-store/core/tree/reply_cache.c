@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BUCKETS = 16384 };
+constexpr int BUCKETS = 16384;
 
 void config_reply_cache_init(struct config_reply_cache *cache)
 {

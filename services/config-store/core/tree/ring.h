@@ -4,7 +4,7 @@
 
 #include "pure/base/base.h"
 
-enum { CONFIG_RING_MAX = 65536 };
+constexpr int CONFIG_RING_MAX = 65536;
 
 struct config_ring_entry {
     uint64_t number;

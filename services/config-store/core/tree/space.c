@@ -2,7 +2,7 @@
 #include "core/tree/space.h"
 
 #define WORTH ((uint64_t)16 << 20) /* a smaller database is not worth the pause */
-enum { AMPLE_PERCENT = 80 };
+constexpr int AMPLE_PERCENT = 80;
 
 static bool needs_defragmentation(const struct config_space_member *member, bool scarce)
 {

@@ -10,16 +10,14 @@
 
 #include "core/tree/path.h"
 
-enum {
-    CONFIG_FILE_BYTES_MAX = 1 << 20,
-    CONFIG_TXN_OPS_MAX = 100,
-    CONFIG_TXN_COMPARES_MAX = 100,
-    CONFIG_TXN_BYTES_MAX = 1 << 20,
-    /* File and transaction limit for user.cfg and its secrets. etcd accepts requests of 8 MiB. */
-    CONFIG_ACCOUNT_BYTES_MAX = 7680 << 10,
-    CONFIG_FIREWALL_BYTES_MAX = 4 << 20, /* the cluster's file may have large sets */
-    CONFIG_FILES_MAX = 1000000,
-};
+constexpr int CONFIG_FILE_BYTES_MAX = 1 << 20;
+constexpr int CONFIG_TXN_OPS_MAX = 100;
+constexpr int CONFIG_TXN_COMPARES_MAX = 100;
+constexpr int CONFIG_TXN_BYTES_MAX = 1 << 20;
+/* File and transaction limit for user.cfg and its secrets. etcd accepts requests of 8 MiB. */
+constexpr int CONFIG_ACCOUNT_BYTES_MAX = 7680 << 10;
+constexpr int CONFIG_FIREWALL_BYTES_MAX = 4 << 20; /* the cluster's file may have large sets */
+constexpr int CONFIG_FILES_MAX = 1000000;
 #define CONFIG_TREE_BYTES_MAX ((uint64_t)512 << 20)
 
 struct config_file {

@@ -5,7 +5,7 @@
 
 #include "pure/base/text.h"
 
-enum { MAC_LENGTH = 17 };
+constexpr int MAC_LENGTH = 17;
 
 static void append(struct atl_buf *list, const char *value, size_t length)
 {

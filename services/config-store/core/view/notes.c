@@ -6,7 +6,8 @@
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "pure/formats/letters.h"
 
-enum { BEFORE_BYTES = 40, EXCERPT_BYTES = 160 };
+constexpr int BEFORE_BYTES = 40;
+constexpr int EXCERPT_BYTES = 160;
 
 /* Returns the words in small letters, and a NULL. */
 static const char **split_words(const char *search, struct atl_arena *arena)

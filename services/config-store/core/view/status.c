@@ -130,7 +130,8 @@ static void remove_guest(struct config_status *status, uint32_t vmid)
     status->guest_count--;
 }
 
-enum { DEFAULT_NAME_SIZE = 16, FIRST_STATUS_TICKS = 3 };
+constexpr int DEFAULT_NAME_SIZE = 16;
+constexpr int FIRST_STATUS_TICKS = 3;
 
 /* Clients rely on the name, which Proxmox VE gives to each guest. */
 static void write_default_name(const Atoll__Cluster__V1__ResourcesRow *row, char name[DEFAULT_NAME_SIZE])
@@ -456,7 +457,7 @@ static struct config_storage_row *insert_storage(struct config_status *status, c
 static void update_storage(struct config_status *status, const char *service, const char *node,
                            const Atoll__Store__V1__StorageStatus *from)
 {
-    enum { STORAGES_MAX = CONFIG_STATUS_NODES_MAX * 256 };
+    constexpr int STORAGES_MAX = CONFIG_STATUS_NODES_MAX * 256;
     if (from->storage[0] == '\0')
         return;
     struct config_storage_row *found = find_storage(status, node, from->storage);

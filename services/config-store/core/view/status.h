@@ -14,8 +14,10 @@
 #include "pure/access/acl.h"
 #include "pure/guest/guest_owner.h"
 
-enum { CONFIG_STATUS_NODES_MAX = 64, CONFIG_TASKS_MAX = 1000, CONFIG_NAME_SIZE = 64 };
-#define CONFIG_STATUS_STALE (30 * ATL_SECOND)
+constexpr int CONFIG_STATUS_NODES_MAX = 64;
+constexpr int CONFIG_TASKS_MAX = 1000;
+constexpr int CONFIG_NAME_SIZE = 64;
+constexpr atl_ns CONFIG_STATUS_STALE = 30 * ATL_SECOND;
 
 struct config_guest_row {
     Atoll__Cluster__V1__ResourcesRow row; /* ready to send; owns its texts */

@@ -5,7 +5,7 @@
 #include "core/tree/pool_names.h"
 #include "core/view/status.h"
 
-enum { CONFIG_SENDERS_MAX = CONFIG_STATUS_NODES_MAX * 4 };
+constexpr int CONFIG_SENDERS_MAX = CONFIG_STATUS_NODES_MAX * 4;
 
 struct config_agent_warning {
     char text[400];

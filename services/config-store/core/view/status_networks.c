@@ -5,7 +5,7 @@
 #include "core/view/status_internal.h"
 #include "pure/base/array.h"
 
-enum { NETWORKS_MAX = 4096 }; /* for each node */
+constexpr int NETWORKS_MAX = 4096; /* for each node */
 
 void config_status_set_networks(struct config_sender *sender, const Atoll__Store__V1__PushRequest *push)
 {

@@ -7,7 +7,8 @@
 #include "pure/base/array.h"
 #include "pure/base/upid.h"
 
-enum { UPID_PARTS = 9, UPID_MAX = 512 };
+constexpr int UPID_PARTS = 9;
+constexpr int UPID_MAX = 512;
 
 static void free_task(struct config_task_row *task)
 {

@@ -3,7 +3,7 @@
 
 #include "core/view/status_internal.h"
 
-enum { WARNINGS_MAX = 8 }; /* for each agent of each node */
+constexpr int WARNINGS_MAX = 8; /* for each agent of each node */
 
 void config_status_set_warnings(struct config_sender *sender, const Atoll__Store__V1__PushRequest *push)
 {

@@ -14,7 +14,8 @@
 #include "pure/formats/lines.h"
 #include "pure/formats/utf8.h"
 
-enum { PAGE_TIMEOUT_S = 30, VALUE_BYTES_MAX = 1024 };
+constexpr int PAGE_TIMEOUT_S = 30;
+constexpr int VALUE_BYTES_MAX = 1024;
 enum {
     NAME,
     EMAIL,

@@ -3,7 +3,7 @@
 
 #include "identity/auth-helper/ldap_session.h"
 
-enum { SEARCH_TIMEOUT_S = 5 };
+constexpr int SEARCH_TIMEOUT_S = 5;
 
 struct matches {
     const char *dn;

@@ -11,7 +11,9 @@
 
 #define SYSTEM_AUTHORITIES "/etc/ssl/certs/ca-certificates.crt"
 
-enum { STEP_TIMEOUT_S = 5, PAGE_ENTRIES = 500, ENTRIES_MAX = 200000 };
+constexpr int STEP_TIMEOUT_S = 5;
+constexpr int PAGE_ENTRIES = 500;
+constexpr int ENTRIES_MAX = 200000;
 
 /* libldap's timeouts cover neither a TLS handshake nor half an answer, so an alarm closes the socket. */
 static volatile sig_atomic_t socket_fd = -1;

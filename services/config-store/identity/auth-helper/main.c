@@ -17,7 +17,7 @@
 #include "pure/codec/codec.h"
 #include "pure/codec/pack.h"
 
-enum { REQUEST_BYTES_MAX = 1 << 18 };
+constexpr int REQUEST_BYTES_MAX = 1 << 18;
 
 static const struct {
     const char *name;

@@ -11,7 +11,7 @@
 #include "pure/formats/json_read.h"
 #include "pure/formats/url.h"
 
-#define REQUEST_TIMEOUT (6 * ATL_SECOND)
+constexpr atl_ns REQUEST_TIMEOUT = 6 * ATL_SECOND;
 
 struct exchange {
     const char *what; /* for errors */

@@ -12,9 +12,14 @@
 #include "identity/auth-helper/helper.h"
 #include "pure/base/big_endian.h"
 
-enum { USER_PRESENT = 1, CREDENTIAL_BYTES_MAX = 1023, CBOR_BYTES_MAX = 2048, CBOR_ITEMS_MAX = 32 };
+constexpr int USER_PRESENT = 1;
+constexpr int CREDENTIAL_BYTES_MAX = 1023;
+constexpr int CBOR_BYTES_MAX = 2048;
+constexpr int CBOR_ITEMS_MAX = 32;
 /* Offsets in the authenticator data. */
-enum { EXTENSIONS_OF_LOGIN = 37, CREDENTIAL_LENGTH = 53, CREDENTIAL = 55 };
+constexpr int EXTENSIONS_OF_LOGIN = 37;
+constexpr int CREDENTIAL_LENGTH = 53;
+constexpr int CREDENTIAL = 55;
 
 /* --- CBOR --- */
 

@@ -7,7 +7,7 @@
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
-enum { KEYS_MAX = 32 };
+constexpr int KEYS_MAX = 32;
 
 /* Returns the type of key for an algorithm, or NULL for "none" and for shared secrets. */
 static const char *key_type_of(const char *algorithm)

@@ -23,7 +23,13 @@
 
 #include "pure/base/fnv.h"
 
-enum { RIGHT = 0, WRONG = 1, FAILED = 2, NO_RIGHTS = 3, REFUSED = 4, INPUT_MAX = 512, USER_MAX = 64 };
+constexpr int RIGHT = 0;
+constexpr int WRONG = 1;
+constexpr int FAILED = 2;
+constexpr int NO_RIGHTS = 3;
+constexpr int REFUSED = 4;
+constexpr int INPUT_MAX = 512;
+constexpr int USER_MAX = 64;
 
 struct passwords {
     char input[INPUT_MAX]; /* holds both passwords */

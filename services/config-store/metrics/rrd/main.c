@@ -17,7 +17,8 @@
 #include "metrics/rrd/helper.h"
 #include "pure/base/number.h"
 
-enum { BATCH_MAX_BYTES = 256 << 20, WRITER_NICE = 10 };
+constexpr int BATCH_MAX_BYTES = 256 << 20;
+constexpr int WRITER_NICE = 10;
 
 static enum atl_code fail_usage(struct atl_error *err)
 {

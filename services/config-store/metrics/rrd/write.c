@@ -10,13 +10,12 @@
 #include "metrics/rrd/helper.h"
 #include "pure/base/array.h"
 
-enum {
-    RESERVE_MIB = 256, /* no file is created on a disk with less free space */
-    HEARTBEAT_S = 150, /* a longer pause between two updates is a gap */
-    SPARE_ROWS = 4,    /* lets the finest archive cover its time frame, although the last row is open */
-    DAY_S = 24 * 3600,
-    ABSENT_KEEP_S = 30 * DAY_S,
-};
+constexpr int RESERVE_MIB = 256; /* no file is created on a disk with less free space */
+constexpr int HEARTBEAT_S = 150; /* a longer pause between two updates is a gap */
+constexpr int SPARE_ROWS =
+    4; /* lets the finest archive cover its time frame, although the last row is open */
+constexpr int DAY_S = 24 * 3600;
+constexpr int ABSENT_KEEP_S = 30 * DAY_S;
 
 static enum atl_code fail_rrd(const char *file, struct atl_error *err)
 {

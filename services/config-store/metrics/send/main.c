@@ -25,7 +25,9 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum { INPUT_MAX_BYTES = 256 << 20, UDP_MAX_BYTES = 65000, ANSWER_MAX_BYTES = 65536 };
+constexpr int INPUT_MAX_BYTES = 256 << 20;
+constexpr int UDP_MAX_BYTES = 65000;
+constexpr int ANSWER_MAX_BYTES = 65536;
 
 struct job {
     const char *protocol;

@@ -10,7 +10,7 @@
 
 #include "pure/base/error.h"
 
-enum { CONFIG_REQUEST_ID_SIZE = 16 };
+constexpr int CONFIG_REQUEST_ID_SIZE = 16;
 
 /* The new state of a path. The bytes are borrowed. */
 struct config_backend_change {

@@ -6,11 +6,11 @@
 #include "io/log.h"
 #include "tree/drivers/etcd_internal.h"
 
-#define LOAD_TIMEOUT (10 * ATL_SECOND) /* per page */
-#define LOAD_AGAIN   (200 * ATL_MS)
-#define BROKEN_AGAIN (5 * ATL_SECOND) /* an unreadable file needs a repair first */
+constexpr atl_ns LOAD_TIMEOUT = 10 * ATL_SECOND; /* per page */
+constexpr atl_ns LOAD_AGAIN = 200 * ATL_MS;
+constexpr atl_ns BROKEN_AGAIN = 5 * ATL_SECOND; /* an unreadable file needs a repair first */
 
-enum { REQUESTS_PAGE = 4096 }; /* records are small; files use the default page size */
+constexpr int REQUESTS_PAGE = 4096; /* records are small; files use the default page size */
 
 static void on_again(void *user)
 {

@@ -6,23 +6,22 @@
 #include "tree/drivers/etcd_keys.h"
 #include "tree/drivers/shared.h"
 
-#define CONFIG_ETCD_CALL_TIMEOUT (2 * ATL_SECOND) /* per attempt */
+constexpr atl_ns CONFIG_ETCD_CALL_TIMEOUT = 2 * ATL_SECOND; /* per attempt */
 /* For the first attempts of a write. A dead leader never answers, and sending the write again is safe. */
-#define CONFIG_ETCD_WRITE_TIMEOUT (400 * ATL_MS)
+constexpr atl_ns CONFIG_ETCD_WRITE_TIMEOUT = 400 * ATL_MS;
 /*
  * An election may take GRACE before the store counts as read-only; writes wait during it. Writes outside
  * .state/ wait for PATIENCE, so that the restart of a member does not fail an administrator's change.
  */
-#define CONFIG_ETCD_GRACE         ATL_SECOND
-#define CONFIG_ETCD_PATIENCE      (3 * ATL_SECOND)
-#define CONFIG_ETCD_CONFIRM_EVERY ATL_SECOND
-#define CONFIG_ETCD_CONFIRM_AGAIN (200 * ATL_MS) /* after a failed probe */
-#define CONFIG_ETCD_UPKEEP_EVERY  (10 * ATL_SECOND)
-enum {
-    CONFIG_ETCD_LEASE_SECONDS = 1800, /* TTL of a lease for request records */
-    CONFIG_ETCD_LEASE_USED = 600,     /* then a new lease is used, so each record lasts at least 20 minutes */
-    CONFIG_ETCD_FULL_PERCENT = 80,
-};
+constexpr atl_ns CONFIG_ETCD_GRACE = ATL_SECOND;
+constexpr atl_ns CONFIG_ETCD_PATIENCE = 3 * ATL_SECOND;
+constexpr atl_ns CONFIG_ETCD_CONFIRM_EVERY = ATL_SECOND;
+constexpr atl_ns CONFIG_ETCD_CONFIRM_AGAIN = 200 * ATL_MS; /* after a failed probe */
+constexpr atl_ns CONFIG_ETCD_UPKEEP_EVERY = 10 * ATL_SECOND;
+constexpr int CONFIG_ETCD_LEASE_SECONDS = 1800; /* TTL of a lease for request records */
+constexpr int CONFIG_ETCD_LEASE_USED =
+    600; /* then a new lease is used, so each record lasts at least 20 minutes */
+constexpr int CONFIG_ETCD_FULL_PERCENT = 80;
 
 struct config_etcd_write {
     struct config_etcd_write *next;

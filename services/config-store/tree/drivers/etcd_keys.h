@@ -20,11 +20,9 @@
 #define CONFIG_ETCD_ROOT  "/atoll/root"
 #define CONFIG_ETCD_NEVER "never"
 #define CONFIG_ETCD_DONE  "done"
-enum {
-    CONFIG_ETCD_PREFIX_MAX = 32,
-    CONFIG_ETCD_KEY_MAX = CONFIG_ETCD_PREFIX_MAX + CONFIG_PATH_MAX + 4,
-    CONFIG_ETCD_DIGEST = 64
-};
+constexpr int CONFIG_ETCD_PREFIX_MAX = 32;
+constexpr int CONFIG_ETCD_KEY_MAX = CONFIG_ETCD_PREFIX_MAX + CONFIG_PATH_MAX + 4;
+constexpr int CONFIG_ETCD_DIGEST = 64;
 
 /* "/atoll/t/EPOCH/" */
 void config_etcd_prefix(uint64_t epoch, char ret_prefix[CONFIG_ETCD_PREFIX_MAX]);

@@ -8,10 +8,11 @@
 
 #include "tree/drivers/etcd_internal.h"
 
-#define MOVE_TIMEOUT (10 * ATL_MINUTE)
-#define PAUSE        (100 * ATL_MS)
-#define MOVER        "/atoll/mover" /* written by the current mover; its revision fences all others */
-enum { BATCH_FILES = 64, BATCH_BYTES = 1 << 20 };
+constexpr atl_ns MOVE_TIMEOUT = 10 * ATL_MINUTE;
+constexpr atl_ns PAUSE = 100 * ATL_MS;
+#define MOVER "/atoll/mover" /* written by the current mover; its revision fences all others */
+constexpr int BATCH_FILES = 64;
+constexpr int BATCH_BYTES = 1 << 20;
 
 struct mover {
     const struct config_move_options *options;

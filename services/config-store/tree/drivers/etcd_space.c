@@ -9,11 +9,11 @@
 #include "io/log.h"
 #include "tree/drivers/etcd_internal.h"
 
-#define SPACE_EVERY    (10 * ATL_MINUTE)
-#define SPACE_SOON     ATL_SECOND /* delay after a defragmentation or an alarm */
-#define DEFRAG_TIMEOUT (60 * ATL_SECOND)
-#define LOCK           "/atoll/defragmentation"
-enum { LOCK_SECONDS = 90 };
+constexpr atl_ns SPACE_EVERY = 10 * ATL_MINUTE;
+constexpr atl_ns SPACE_SOON = ATL_SECOND; /* delay after a defragmentation or an alarm */
+constexpr atl_ns DEFRAG_TIMEOUT = 60 * ATL_SECOND;
+#define LOCK "/atoll/defragmentation"
+constexpr int LOCK_SECONDS = 90;
 
 struct etcd_space {
     struct config_etcd_backend *backend;

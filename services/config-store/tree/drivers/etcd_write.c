@@ -11,7 +11,7 @@
 #include "pure/base/text.h"
 #include "tree/drivers/etcd_internal.h"
 
-#define AGAIN     (20 * ATL_MS)
+constexpr atl_ns AGAIN = 20 * ATL_MS;
 #define NO_QUORUM "the cluster has no quorum: the configuration can be read, not changed"
 
 static void send_attempt(struct config_etcd_write *write);

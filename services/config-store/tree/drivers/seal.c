@@ -12,7 +12,8 @@
 #include "io/random.h"
 #include "pure/base/text.h"
 
-enum { TAG_SIZE = 16, MARK_SIZE = 4 };
+constexpr int TAG_SIZE = 16;
+constexpr int MARK_SIZE = 4;
 static const uint8_t mark[MARK_SIZE] = {'A', 'T', 'L', 1};
 static_assert(CONFIG_SEAL_OVERHEAD == MARK_SIZE + CONFIG_SEAL_NONCE_SIZE + TAG_SIZE, "the envelope");
 

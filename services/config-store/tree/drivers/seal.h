@@ -11,12 +11,10 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum {
-    CONFIG_SEAL_KEY_SIZE = 32,
-    CONFIG_SEAL_KEYS_MAX = 4,
-    CONFIG_SEAL_NONCE_SIZE = 12,
-    CONFIG_SEAL_OVERHEAD = 4 + CONFIG_SEAL_NONCE_SIZE + 16
-};
+constexpr int CONFIG_SEAL_KEY_SIZE = 32;
+constexpr int CONFIG_SEAL_KEYS_MAX = 4;
+constexpr int CONFIG_SEAL_NONCE_SIZE = 12;
+constexpr int CONFIG_SEAL_OVERHEAD = 4 + CONFIG_SEAL_NONCE_SIZE + 16;
 
 struct config_seal {
     bool on; /* false: no key and no encryption, for tests */

@@ -107,7 +107,7 @@ static enum atl_code prepare_database(struct backend *backend, const struct conf
  * while the database cannot grow. SQLite holds no lock on this file, so closing it here is safe. */
 static void reserve_log(const char *database)
 {
-    enum { LOG_RESERVE_BYTES = 8 << 20 };
+    constexpr int LOG_RESERVE_BYTES = 8 << 20;
     char *path ATL_FREE_AT_EXIT = atl_format("%s-wal", database);
     int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)

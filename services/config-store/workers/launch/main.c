@@ -18,7 +18,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { EXIT_NOT_RUN = 126, EXIT_SIGNAL = 128 };
+constexpr int EXIT_NOT_RUN = 126;
+constexpr int EXIT_SIGNAL = 128;
 
 /* deploy/bus-callers.txt has the same users. */
 static const struct {

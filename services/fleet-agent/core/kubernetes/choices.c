@@ -5,7 +5,7 @@
 #include "core/kubernetes/kubernetes.h"
 #include "pure/base/text.h"
 
-enum { MINOR_MAX = 99 };
+constexpr int MINOR_MAX = 99;
 
 /* The contract ensures the form 1.MINOR.PATCH. */
 static long minor_of(const char *version)

@@ -5,7 +5,8 @@
 #include "pure/base/text.h"
 
 enum { KIND, NAME, STATE, VERSION, ADDRESS, ZONE, COLUMNS };
-enum { WORD_MAX = 63, LINES_MAX = 5000 };
+constexpr int WORD_MAX = 63;
+constexpr int LINES_MAX = 5000;
 
 /* A column with other bytes ends the line. Missing columns are empty. */
 static void split_line(const char *line, char words[COLUMNS][WORD_MAX + 1])

@@ -12,7 +12,7 @@
 
 #define CLONE_IT "clone it with vmkfstools -i, or export the machine as OVF"
 
-enum { SECTOR = 512 };
+constexpr int SECTOR = 512;
 
 static bool is_extent(const char *line)
 {

@@ -8,7 +8,7 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { IMPORTER_DESCRIPTOR_MAX = 64 << 10 };
+constexpr int IMPORTER_DESCRIPTOR_MAX = 64 << 10;
 
 struct importer_descriptor {
     const char *flat_file; /* holds the disk's data, and lies beside the descriptor */

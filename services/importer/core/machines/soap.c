@@ -5,7 +5,7 @@
 
 #include "pure/base/array.h"
 
-enum { FOLDER_DEPTH_MAX = 32 };
+constexpr int FOLDER_DEPTH_MAX = 32;
 
 const char *importer_soap_request(const struct importer_soap_call *call, struct atl_arena *arena)
 {

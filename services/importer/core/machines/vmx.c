@@ -10,7 +10,10 @@
 #include "pure/base/number.h"
 #include "pure/formats/lines.h"
 
-enum { CONTROLLERS = 4, SERIAL_PORTS = 32, OTHER_DEVICES = 64, DEFAULT_MEMORY_MIB = 32 };
+constexpr int CONTROLLERS = 4;
+constexpr int SERIAL_PORTS = 32;
+constexpr int OTHER_DEVICES = 64;
+constexpr int DEFAULT_MEMORY_MIB = 32;
 
 struct setting {
     const char *key; /* in lower case */

@@ -4,7 +4,7 @@
 
 #include "import/format/machine.h"
 
-enum { IMPORTER_VMX_MAX = 1 << 20 };
+constexpr int IMPORTER_VMX_MAX = 1 << 20;
 
 /*
  * Parses a .vmx file into `machine`, of which only the arena is set. The disks get no sizes.

@@ -245,7 +245,7 @@ static void keep_hardware(struct importer_import *import, struct importer_guest 
 
 void importer_adapt_guest(struct importer_import *import, struct importer_guest *guest)
 {
-    enum { LINES_MAX = 4096 };
+    constexpr int LINES_MAX = 4096;
     if (guest->fate != IMPORTER_GUEST_NEW)
         return;
 

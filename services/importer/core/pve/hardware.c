@@ -103,7 +103,7 @@ static const char *find_predecessor(const char *model, struct atl_arena *arena)
 
 const char *importer_nearest_cpu(const char *model, const struct atl_list *known, struct atl_arena *arena)
 {
-    enum { NAME_BYTES_MAX = 64 };
+    constexpr int NAME_BYTES_MAX = 64;
     for (; model != NULL && strlen(model) <= NAME_BYTES_MAX; model = find_predecessor(model, arena))
         for (size_t i = 0; i < known->count; i++)
             if (strcasecmp(known->items[i], model) == 0)

@@ -253,7 +253,7 @@ const struct atl_list *importer_pve_fact(struct importer_import *import, struct 
  */
 static bool check_line_count(struct importer_import *import)
 {
-    enum { LINES_MAX = 5000000 };
+    constexpr int LINES_MAX = 5000000;
     const struct atl_map *files = &import->in.source->files;
     size_t count = 0;
     for (size_t i = 0; i < files->count; i++) {

@@ -7,7 +7,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { NOTES_MAX = 250000 }; /* of one level */
+constexpr int NOTES_MAX = 250000; /* of one level */
 
 static const char *const level_names[IMPORTER_LEVELS] = {"error", "warning", "change", "add", "keep", "skip"};
 

@@ -154,7 +154,8 @@ static bool read_security_key(json_object *entry, Atoll__Access__V1__StoredFacto
 static bool read_recovery_keys(json_object *item, Atoll__Access__V1__StoredFactor *factor,
                                struct atl_arena *arena)
 {
-    enum { KEYS_MAX = 64, SECRET_BYTES_MAX = 256 };
+    constexpr int KEYS_MAX = 64;
+    constexpr int SECRET_BYTES_MAX = 256;
     json_object *hashes = atl_json_get(item, "entries");
     const char *secret = atl_json_text(item, "secret");
     if (secret[0] == '\0' || strlen(secret) > SECRET_BYTES_MAX || atl_json_length(hashes) > KEYS_MAX)

@@ -7,7 +7,7 @@
 #include "pure/base/error.h"
 #include "pure/base/map.h"
 
-enum { IMPORTER_SOURCE_FILES_MAX = 200000 };
+constexpr int IMPORTER_SOURCE_FILES_MAX = 200000;
 
 struct importer_source_file {
     const char *path;

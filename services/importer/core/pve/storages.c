@@ -140,7 +140,7 @@ static void add_monitors(struct importer_import *import, struct config_entry *en
 
 void importer_name_storages(struct importer_import *import)
 {
-    enum { STORAGES_MAX = 1024 };
+    constexpr int STORAGES_MAX = 1024;
     static const char implicit[] =
         "dir: local\n\tpath /var/lib/vz\n\tcontent images,rootdir,iso,vztmpl,backup,snippets\n";
     const struct importer_source_file *file = importer_take(import, FILE_NAME);

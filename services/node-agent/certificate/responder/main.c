@@ -12,7 +12,8 @@
 #include "http/server.h"
 #include "io/nobody.h"
 
-enum { LISTEN_FD = 3, CONNECTIONS_MAX = 64 };
+constexpr int LISTEN_FD = 3;
+constexpr int CONNECTIONS_MAX = 64;
 
 struct challenge {
     const char *path;

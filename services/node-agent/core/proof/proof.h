@@ -10,7 +10,8 @@
 
 /* --- plan.c --- */
 
-enum { NODE_PROOF_GUEST_MIB = 256, NODE_PROOF_DISK_MIB = 64 };
+constexpr int NODE_PROOF_GUEST_MIB = 256;
+constexpr int NODE_PROOF_DISK_MIB = 64;
 
 /* What one node has answered. */
 struct node_proof_host {
@@ -75,7 +76,7 @@ enum node_proof_script {
     NODE_PROOF_PORTS, /* prints 1 or 0 for each of the guest's two ports */
 };
 
-enum { NODE_PROOF_CLOSED_PORT = 5002 }; /* the second one */
+constexpr int NODE_PROOF_CLOSED_PORT = 5002; /* the second one */
 
 /* `variables` are assignments of the shell, without anything that a user has chosen. */
 const char *node_proof_script(enum node_proof_script script, const char *variables, struct atl_arena *arena);

@@ -5,7 +5,10 @@
 #include "pure/base/number.h"
 
 /* The scripts repeat these numbers. */
-enum { KNOWN_MIB = 8, SUM_LENGTH = 17, ROUND_MIB = 16, SMALL_WRITES = 32 };
+constexpr int KNOWN_MIB = 8;
+constexpr int SUM_LENGTH = 17;
+constexpr int ROUND_MIB = 16;
+constexpr int SMALL_WRITES = 32;
 
 /* A timing is the number of rounds and their microseconds. It ends after a second, or after the given rounds.
  */

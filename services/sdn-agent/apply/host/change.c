@@ -16,11 +16,11 @@
 #define ORDER_FILE     "order"
 #define CONNECTED_FILE "connected"
 
-#define LOCK_TIMEOUT   (300 * ATL_SECOND)
-#define HA_TIMEOUT     (60 * ATL_SECOND)
-#define DECIDE_TIMEOUT (20 * ATL_SECOND)
-#define ROUND_PERIOD   (200 * ATL_MS)
-enum { DEFAULT_CONFIRM_S = 60 };
+constexpr atl_ns LOCK_TIMEOUT = 300 * ATL_SECOND;
+constexpr atl_ns HA_TIMEOUT = 60 * ATL_SECOND;
+constexpr atl_ns DECIDE_TIMEOUT = 20 * ATL_SECOND;
+constexpr atl_ns ROUND_PERIOD = 200 * ATL_MS;
+constexpr int DEFAULT_CONFIRM_S = 60;
 
 /* --- high availability --- */
 

@@ -13,9 +13,11 @@
 #include "pure/base/foreign.h"
 #include "pure/formats/lines.h"
 
-#define RESET_TIMEOUT   (30 * ATL_SECOND)
-#define COMMAND_TIMEOUT (240 * ATL_SECOND) /* dhclient gives up after one minute, for each interface */
-enum { OUTPUT_MAX = 64 << 10, SETTINGS_MAX = 1 << 20 };
+constexpr atl_ns RESET_TIMEOUT = 30 * ATL_SECOND;
+constexpr atl_ns COMMAND_TIMEOUT =
+    240 * ATL_SECOND; /* dhclient gives up after one minute, for each interface */
+constexpr int OUTPUT_MAX = 64 << 10;
+constexpr int SETTINGS_MAX = 1 << 20;
 
 static bool is_installed(const char *program)
 {

@@ -13,7 +13,8 @@
 #include "io/fs.h"
 #include "pure/formats/lines.h"
 
-enum { SOURCES_DEPTH = 3, SOURCED_FILES_MAX = 256 };
+constexpr int SOURCES_DEPTH = 3;
+constexpr int SOURCED_FILES_MAX = 256;
 
 /* Anything but a regular file counts as empty. */
 static enum atl_code read_bytes(const char *path, struct atl_buf *bytes, struct atl_error *err)

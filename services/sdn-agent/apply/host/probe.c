@@ -11,9 +11,10 @@
 #include "io/wait.h"
 #include "tool/iproute.h"
 
-#define QUERY_TIMEOUT  (10 * ATL_SECOND)
-#define ANSWER_TIMEOUT (1200 * ATL_MS) /* the kernel repeats its question after one second */
-enum { OUTPUT_MAX = 4 << 20, DISCARD_PORT = 9 };
+constexpr atl_ns QUERY_TIMEOUT = 10 * ATL_SECOND;
+constexpr atl_ns ANSWER_TIMEOUT = 1200 * ATL_MS; /* the kernel repeats its question after one second */
+constexpr int OUTPUT_MAX = 4 << 20;
+constexpr int DISCARD_PORT = 9;
 
 enum atl_code sdn_probe_state(struct atl_arena *arena, struct sdn_state **ret_state, struct atl_error *err)
 {

@@ -13,7 +13,8 @@
 #include "pure/codec/pack.h"
 
 #define STATUS_FILE "status"
-enum { MARK_MAX = 128, STATUS_MAX = 4096 };
+constexpr int MARK_MAX = 128;
+constexpr int STATUS_MAX = 4096;
 
 const char *sdn_run_path(const struct sdn_call *call, const char *name)
 {

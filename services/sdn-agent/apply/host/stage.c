@@ -11,9 +11,10 @@
 #include "pure/base/fnv.h"
 
 /* In STATE/network-apply: the hashes of the staged text and of the live text that it was made from. */
-#define ORIGIN_FILE  "staged-from"
-#define LOCK_TIMEOUT (20 * ATL_SECOND)
-enum { HASH_DIGITS = 16, MAC_LENGTH = 17 };
+#define ORIGIN_FILE "staged-from"
+constexpr atl_ns LOCK_TIMEOUT = 20 * ATL_SECOND;
+constexpr int HASH_DIGITS = 16;
+constexpr int MAC_LENGTH = 17;
 
 static const char *format_origin(const struct sdn_call *call, const char *staged, const char *live)
 {

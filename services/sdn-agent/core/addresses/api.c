@@ -5,7 +5,10 @@
 
 #include "pure/codec/json_write.h"
 
-enum { HTTP_OK = 200, HTTP_REDIRECT = 300, HTTP_FORBIDDEN = 403, HTTP_NOT_FOUND = 404 };
+constexpr int HTTP_OK = 200;
+constexpr int HTTP_REDIRECT = 300;
+constexpr int HTTP_FORBIDDEN = 403;
+constexpr int HTTP_NOT_FOUND = 404;
 
 static const char *find_reason(json_object *body, const struct atl_buf *answer)
 {

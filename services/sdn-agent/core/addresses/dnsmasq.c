@@ -7,7 +7,8 @@
 #include "pure/base/text.h"
 
 #define HEADER "# made by atoll-sdn-agent for vnet "
-enum { SLAAC_PREFIX = 64, MAC_LENGTH = 17 };
+constexpr int SLAAC_PREFIX = 64;
+constexpr int MAC_LENGTH = 17;
 
 bool sdn_dnsmasq_is_of_vnet(const char *conf)
 {

@@ -3,7 +3,9 @@
 
 #include <string.h>
 
-enum { ICMP6 = 58, ADVERTISEMENT_BYTES = 32, IPV6_BYTES = 16 };
+constexpr int ICMP6 = 58;
+constexpr int ADVERTISEMENT_BYTES = 32;
+constexpr int IPV6_BYTES = 16;
 
 static bool read_holder(const struct sdn_reservation *own, uint8_t ret_mac[SDN_MAC_BYTES])
 {

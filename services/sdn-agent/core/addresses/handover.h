@@ -8,7 +8,8 @@
 #include "core/addresses/reservation.h"
 #include "core/zones/address.h"
 
-enum { SDN_FORMER_HOLDERS = 1024, SDN_ANNOUNCEMENT_MAX = 86 };
+constexpr int SDN_FORMER_HOLDERS = 1024;
+constexpr int SDN_ANNOUNCEMENT_MAX = 86;
 
 /* The addresses that were last given up. Starts zeroed. When it is full, it forgets the oldest. */
 struct sdn_former_holders {

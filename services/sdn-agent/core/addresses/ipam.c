@@ -3,7 +3,7 @@
 
 #include "core/addresses/ipam_driver.h"
 
-enum { RANGE_ADDRESSES_MAX = 4096 }; /* that one attempt skips */
+constexpr int RANGE_ADDRESSES_MAX = 4096; /* that one attempt skips */
 
 void sdn_ipam_add_used(const struct sdn_ipam_subnet *subnet, const char *address,
                        struct sdn_reservations *used)

@@ -4,7 +4,8 @@
 #include "pure/base/array.h"
 #include "pure/codec/json_write.h"
 
-enum { PAGE_SIZE = 250, PAGES_MAX = 64 };
+constexpr int PAGE_SIZE = 250;
+constexpr int PAGES_MAX = 64;
 
 /* *ret_results is borrowed from *ret_answer. */
 static enum atl_code search(const struct sdn_api *api, const char *query, json_object **ret_answer,

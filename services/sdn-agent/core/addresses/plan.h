@@ -8,7 +8,7 @@
 #include "core/addresses/subnet.h"
 #include "core/zones/nics.h"
 
-enum { SDN_CLAIMS_MAX = 64 }; /* new reservations of one plan */
+constexpr int SDN_CLAIMS_MAX = 64; /* new reservations of one plan */
 
 struct sdn_guest_place {
     uint32_t vmid;

@@ -7,7 +7,7 @@
 
 #define SDN_ADDRESSES_FOLDER "sdn/addresses/"
 
-enum { SDN_LEASE_SECONDS = 3600 };
+constexpr int SDN_LEASE_SECONDS = 3600;
 
 /* The tree changes before a server does, so the state names the work that may remain after a crash. */
 enum sdn_reservation_state {

@@ -5,7 +5,7 @@
 
 #include "atoll/sdn/v1/address.msg.h"
 
-enum { SERVERS_MAX = 256 };
+constexpr int SERVERS_MAX = 256;
 
 void sdn_servers_read(struct sdn_servers *servers, enum sdn_server_file file, const char *bytes, size_t size,
                       struct atl_arena *arena)

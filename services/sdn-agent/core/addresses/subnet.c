@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-enum { LABEL_MAX = 63, DNS_NAME_MAX = 253 };
+constexpr int LABEL_MAX = 63;
+constexpr int DNS_NAME_MAX = 253;
 
 bool sdn_subnet_next(const struct sdn_config *config, const char *vnet, size_t *at,
                      struct sdn_subnet *ret_subnet)

@@ -5,7 +5,7 @@
 
 #include "pure/base/buf.h"
 
-enum { USERS_NAMED = 10 };
+constexpr int USERS_NAMED = 10;
 
 static bool is_for_others(const struct sdn_reservation *own, const struct sdn_guest_nic *nic)
 {

@@ -5,7 +5,7 @@
 #include "core/firewall/objects.h"
 
 /* Each object is a line: three digits, the name, and after a tab each, its sets and its parts (default 1). */
-enum { DIGITS = 3 };
+constexpr int DIGITS = 3;
 
 void sdn_fw_inventory_write(const struct sdn_fw_objects *loaded, struct atl_buf *out)
 {

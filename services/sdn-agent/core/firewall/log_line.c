@@ -8,7 +8,10 @@
 #include "pure/base/big_endian.h"
 #include "pure/formats/ip.h"
 
-enum { IPV4 = 0x0800, IPV6 = 0x86dd, IPV4_BYTES = 20, IPV6_BYTES = 40 };
+constexpr int IPV4 = 0x0800;
+constexpr int IPV6 = 0x86dd;
+constexpr int IPV4_BYTES = 20;
+constexpr int IPV6_BYTES = 40;
 
 static void write_transport(int protocol, const uint8_t *bytes, size_t size, struct atl_buf *out)
 {

@@ -7,7 +7,7 @@
 
 #include "core/firewall/chain.h"
 
-enum { SDN_FW_LOG_GROUP = 8006 };
+constexpr int SDN_FW_LOG_GROUP = 8006;
 
 /* Bits of the packet mark. They carry the state of the connection from the table inet to the table bridge. */
 #define SDN_FW_IF_KNOWN   "meta mark & 0x20000000 != 0"
@@ -21,7 +21,8 @@ enum sdn_fw_kind { SDN_FW_NAMED_SET, SDN_FW_CHAIN, SDN_FW_ELEMENT };
  * After a change of one rule, the kernel checks the whole table. So the table bridge has parts, each a table
  * of nftables. Part 0 always exists. The others hold the chains of one direction that do not fit into it.
  */
-enum { SDN_FW_DIRECTION_PARTS = 8, SDN_FW_PARTS = 1 + 2 * SDN_FW_DIRECTION_PARTS };
+constexpr int SDN_FW_DIRECTION_PARTS = 8;
+constexpr int SDN_FW_PARTS = 1 + 2 * SDN_FW_DIRECTION_PARTS;
 
 struct sdn_fw_object {
     enum sdn_fw_kind kind;

@@ -9,7 +9,7 @@
 #define ESTABLISHED_OPTION "nf_conntrack_tcp_timeout_established"
 /* The kernel counts the time in ticks, in 31 bits. */
 #define ESTABLISHED_MAX_TEXT "2000000"
-enum { ESTABLISHED_MAX_S = 2000000 };
+constexpr int ESTABLISHED_MAX_S = 2000000;
 
 static bool exceeds_kernel(const char *name, const char *value)
 {

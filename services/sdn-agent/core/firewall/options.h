@@ -5,7 +5,7 @@
 #include "pure/config/firewall_file.h"
 #include "pure/formats/warnings.h"
 
-enum { SDN_FW_SYSCTLS = 3 };
+constexpr int SDN_FW_SYSCTLS = 3;
 
 /* A file in /proc/sys/net/netfilter. */
 struct sdn_fw_sysctl {

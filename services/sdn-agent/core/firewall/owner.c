@@ -4,7 +4,7 @@
 #include "core/zones/address.h"
 #include "pure/base/fnv.h"
 
-enum { LANE_BITS = 32 };
+constexpr int LANE_BITS = 32;
 
 bool sdn_fw_owner_of(const struct sdn_port *port, struct sdn_fw_owner *ret_owner)
 {

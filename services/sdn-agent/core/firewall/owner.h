@@ -7,7 +7,7 @@
 
 #include "core/ports/port.h"
 
-enum { SDN_FW_OWNER_BITS = 4 };
+constexpr int SDN_FW_OWNER_BITS = 4;
 
 struct sdn_fw_owner {
     uint8_t bits[SDN_FW_OWNER_BITS]; /* their numbers, below 128 */

@@ -4,7 +4,8 @@
 #include "core/firewall/objects.h"
 
 /* Each part needs its own copy of a set, so the users of a large set stay in part 0. */
-enum { PART_RULES = 8000, LARGE_SET_RANGES = 2000 };
+constexpr int PART_RULES = 8000;
+constexpr int LARGE_SET_RANGES = 2000;
 
 static bool is_guest_chain(const struct sdn_fw_object *object)
 {

@@ -10,7 +10,8 @@
 #include "pure/base/fnv.h"
 
 /* Thousands of anonymous sets take seconds to load, so short lists become several rules. */
-enum { RULES_PER_LINE = 12, LISTS = 4 };
+constexpr int RULES_PER_LINE = 12;
+constexpr int LISTS = 4;
 
 struct writer {
     struct sdn_fw_objects *objects;

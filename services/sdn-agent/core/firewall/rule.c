@@ -9,7 +9,7 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
-enum { LINES_MAX = 20000 };
+constexpr int LINES_MAX = 20000;
 
 const char *const sdn_fw_directions[SDN_FW_DIRECTIONS] = {"in", "out", "forward"};
 const char *const sdn_fw_verdicts[SDN_FW_VERDICTS] = {"ACCEPT", "DROP", "REJECT"};

@@ -72,7 +72,9 @@ int sdn_fw_level_read(const char *word)
 
 bool sdn_fw_has_ports(int protocol)
 {
-    enum { DCCP = 33, SCTP = 132, UDP_LITE = 136 };
+    constexpr int DCCP = 33;
+    constexpr int SCTP = 132;
+    constexpr int UDP_LITE = 136;
     return protocol == SDN_FW_TCP || protocol == SDN_FW_UDP || protocol == DCCP || protocol == SCTP ||
            protocol == UDP_LITE;
 }

@@ -4,7 +4,11 @@
 
 #include "core/firewall/ranges.h"
 
-enum { SDN_FW_ANY = -1, SDN_FW_ICMP = 1, SDN_FW_TCP = 6, SDN_FW_UDP = 17, SDN_FW_ICMP6 = 58 };
+constexpr int SDN_FW_ANY = -1;
+constexpr int SDN_FW_ICMP = 1;
+constexpr int SDN_FW_TCP = 6;
+constexpr int SDN_FW_UDP = 17;
+constexpr int SDN_FW_ICMP6 = 58;
 
 /* The content of /etc/protocols and /etc/services. */
 struct sdn_fw_names {

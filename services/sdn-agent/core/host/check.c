@@ -8,7 +8,8 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { CONFLICTS_MAX = 1024, DEFAULT_MTU = 1500 };
+constexpr int CONFLICTS_MAX = 1024;
+constexpr int DEFAULT_MTU = 1500;
 
 /* A port, an address or a gateway that only one interface can have. */
 struct claim {

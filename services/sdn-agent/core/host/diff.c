@@ -9,7 +9,8 @@
 #include "pure/formats/lines.h"
 
 /* The table takes a few milliseconds at most. A larger change is shown as one replaced block. */
-enum { CONTEXT = 3, TABLE_CELLS_MAX = 1 << 20 };
+constexpr int CONTEXT = 3;
+constexpr int TABLE_CELLS_MAX = 1 << 20;
 
 struct side {
     const char **lines;

@@ -12,7 +12,7 @@
 #include "pure/codec/codec.h"
 #include "pure/config/collection.h"
 
-enum { VLAN_MAX = 4094 };
+constexpr int VLAN_MAX = 4094;
 
 struct editor {
     const struct sdn_host_config *config;

@@ -4,7 +4,7 @@
 
 #include "core/show.h"
 
-enum { SDN_STACK_DEPTH_MAX = 8 };
+constexpr int SDN_STACK_DEPTH_MAX = 8;
 
 /* All zero is an empty list. The names are borrowed. */
 struct sdn_name_list {

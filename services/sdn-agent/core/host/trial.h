@@ -17,7 +17,7 @@ struct sdn_route sdn_route_read(const char *text, struct atl_arena *arena);
 /* The device may differ: the address can have moved to a bridge. */
 bool sdn_route_is_same(const struct sdn_route *before, const struct sdn_route *after);
 
-enum { SDN_CLUSTER_LINKS_MAX = 512 };
+constexpr int SDN_CLUSTER_LINKS_MAX = 512;
 
 /* corosync's connected links to the other nodes. */
 struct sdn_cluster_links {

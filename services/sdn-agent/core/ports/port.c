@@ -12,7 +12,10 @@
 #define FOLLOWS  ",follows=1"
 #define UNTAGGED ",untagged=1"
 
-enum { MEGABYTE = 1 << 20, RATE_MIN_BYTES_S = 1024, RATE_MAX_MB_S = 1000000, MTU_MAX = 65535 };
+constexpr int MEGABYTE = 1 << 20;
+constexpr int RATE_MIN_BYTES_S = 1024;
+constexpr int RATE_MAX_MB_S = 1000000;
+constexpr int MTU_MAX = 65535;
 
 /* Reads at most `digits` digits without a leading zero, and advances *at. */
 static bool read_digits(const char **at, size_t digits, uint32_t *ret_value)

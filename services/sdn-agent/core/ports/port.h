@@ -5,7 +5,10 @@
 #include "atoll/network/v1/port.pb-c.h"
 #include "core/interfaces.h"
 
-enum { SDN_PORTS_MAX = 16384, SDN_NICS_MAX = 32, SDN_MAC_SIZE = 18, SDN_VLAN_MAX = 4094 };
+constexpr int SDN_PORTS_MAX = 16384;
+constexpr int SDN_NICS_MAX = 32;
+constexpr int SDN_MAC_SIZE = 18;
+constexpr int SDN_VLAN_MAX = 4094;
 
 /* The texts are borrowed. */
 struct sdn_port {

@@ -7,7 +7,7 @@
 #include "pure/base/map.h"
 
 #define GUESTS_TABLE "bridge atoll_guests"
-enum { ANY_VLAN = SDN_VLAN_MAX + 1 };
+constexpr int ANY_VLAN = SDN_VLAN_MAX + 1;
 
 const char sdn_separation_removal[] = "add table " GUESTS_TABLE "\ndelete table " GUESTS_TABLE "\n";
 

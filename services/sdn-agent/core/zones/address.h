@@ -4,7 +4,7 @@
 
 #include "core/interfaces.h"
 
-enum { SDN_MAC_BYTES = 6 };
+constexpr int SDN_MAC_BYTES = 6;
 
 /* Reads six pairs of hexadecimal digits with colons. More text may follow them. */
 bool sdn_mac_from_text(const char *text, uint8_t ret_mac[SDN_MAC_BYTES]);

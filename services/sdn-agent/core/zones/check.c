@@ -9,7 +9,8 @@
 
 #define ANY_ZONE "nodes mtu ipam dns reversedns dnszone "
 
-enum { VLAN_MAX = 4094, ORDER_MAX = 65535 };
+constexpr int VLAN_MAX = 4094;
+constexpr int ORDER_MAX = 65535;
 
 static const struct type_rule {
     const char *type;

@@ -8,7 +8,8 @@
 #include "core/zones/gateways.h"
 #include "pure/base/array.h"
 
-enum { ETHERNET_MTU = 1500, TAG_BYTES = 4 };
+constexpr int ETHERNET_MTU = 1500;
+constexpr int TAG_BYTES = 4;
 
 void sdn_problems_add(struct sdn_problems *problems, const struct sdn_problem *problem,
                       struct atl_arena *arena)

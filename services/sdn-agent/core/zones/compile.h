@@ -8,7 +8,7 @@
 #include "core/zones/nics.h"
 #include "pure/access/acl.h"
 
-enum { SDN_VXLAN_PORT = 4789 };
+constexpr int SDN_VXLAN_PORT = 4789;
 
 struct sdn_cluster_node {
     const char *name;

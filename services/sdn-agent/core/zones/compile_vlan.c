@@ -7,7 +7,7 @@
 #include "atoll/sdn/v1/root.msg.h"
 #include "core/zones/compiler.h"
 
-enum { TAG_BYTES = 4 };
+constexpr int TAG_BYTES = 4;
 
 static const struct sdn_device *bridge_of(const struct sdn_compiler *compiler,
                                           const struct sdn_zone_state *state)

@@ -4,7 +4,9 @@
 #include "core/zones/compiler.h"
 #include "pure/base/array.h"
 
-enum { ETHERNET_MTU = 1500, FIRST_TABLE = 100000, EXIT_LINKS_MAX = 64 };
+constexpr int ETHERNET_MTU = 1500;
+constexpr int FIRST_TABLE = 100000;
+constexpr int EXIT_LINKS_MAX = 64;
 
 static bool is_host_address(const struct sdn_compiler *compiler, const struct sdn_device_address *address)
 {

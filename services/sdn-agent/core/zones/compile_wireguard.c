@@ -7,7 +7,8 @@
 #include "core/zones/wireguard.h"
 #include "pure/base/array.h"
 
-enum { ETHERNET_MTU = 1500, DEFAULT_KEEPALIVE_S = 25 };
+constexpr int ETHERNET_MTU = 1500;
+constexpr int DEFAULT_KEEPALIVE_S = 25;
 
 struct mesh {
     struct sdn_compiler *compiler;

@@ -9,7 +9,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
-enum { ID_MAX = 96 };
+constexpr int ID_MAX = 96;
 
 const struct atl_collection sdn_file_kinds[SDN_CONFIG_FILES] = {
     [SDN_ZONES] = {"sdn/zones.cfg", &atl_msg_sdn_v1_Zone, "zone", .drops_empty = true},

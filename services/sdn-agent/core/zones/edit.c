@@ -9,7 +9,8 @@
 #include "core/zones/check.h"
 #include "pure/base/array.h"
 
-enum { SEQ_STEP = 5, LIST_ITEMS_MAX = 512 };
+constexpr int SEQ_STEP = 5;
+constexpr int LIST_ITEMS_MAX = 512;
 
 const char *sdn_subnet_name(const struct sdn_config *config, const char *vnet_name, const char *subnet,
                             struct atl_arena *arena)

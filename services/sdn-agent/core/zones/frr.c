@@ -7,7 +7,7 @@
 #include "core/zones/frr_writer.h"
 #include "pure/access/acl.h"
 
-enum { LINE_BYTES = 512 };
+constexpr int LINE_BYTES = 512;
 
 void sdn_frr_line(struct sdn_frr_writer *writer, const char *format, ...)
 {

@@ -7,7 +7,7 @@
 #include "pure/formats/lines.h"
 
 /* VPN clients replace the default route by a few wide ones. */
-enum { DEFAULT_PREFIX_MAX = 7 };
+constexpr int DEFAULT_PREFIX_MAX = 7;
 
 static void add_used(struct sdn_used_networks *used, struct sdn_used_network item, struct atl_arena *arena)
 {

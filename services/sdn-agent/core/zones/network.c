@@ -126,7 +126,7 @@ const struct sdn_peer *sdn_wireguard_peer(const struct sdn_wireguard *link, cons
 
 bool sdn_peer_is_connected(const struct sdn_peer *peer)
 {
-    enum { SESSION_MAX_S = 180 }; /* Reject-After-Time of the protocol */
+    constexpr int SESSION_MAX_S = 180; /* Reject-After-Time of the protocol */
     return peer->handshake_age_s >= 0 && peer->handshake_age_s <= SESSION_MAX_S;
 }
 

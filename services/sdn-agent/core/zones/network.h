@@ -39,7 +39,7 @@ struct sdn_purpose {
     const char *fabric;
 };
 
-enum { SDN_KEY_BYTES = 32 };
+constexpr int SDN_KEY_BYTES = 32;
 
 struct sdn_networks {
     struct atl_cidr *items;

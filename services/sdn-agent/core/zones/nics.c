@@ -8,7 +8,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/text.h"
 
-enum { USERS_NAMED = 10 };
+constexpr int USERS_NAMED = 10;
 
 /* `at` is the value of the line. The MAC address follows hwaddr=, macaddr= or the model's name. */
 static void read_parts(const char *at, struct atl_arena *arena, struct sdn_guest_nic *nic)

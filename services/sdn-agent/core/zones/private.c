@@ -10,7 +10,9 @@
 
 #define FABRIC "private" /* carries all encrypted networks */
 
-enum { FIRST_VNI = 100000, STATIC_ADDRESSES = 10, FABRIC_RANGES = 64 };
+constexpr int FIRST_VNI = 100000;
+constexpr int STATIC_ADDRESSES = 10;
+constexpr int FABRIC_RANGES = 64;
 
 static enum atl_code check_range(const struct sdn_private_edit *edit, const struct atl_cidr *network,
                                  struct atl_error *err)

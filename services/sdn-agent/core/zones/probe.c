@@ -11,13 +11,18 @@
 #include "pure/base/big_endian.h"
 
 /* Positions in the frame. */
-enum { TYPE_AT = 12, TOKEN_AT = 14, SENDER_AT = 22, KIND_AT = 24, VNET_AT = 25, VNET_BYTES = 9 };
-enum {
-    SMALL = 1,
-    LARGE = 2,
-    OF_BRIDGE = 4
-}; /* a frame of a bridge has its position in place of the name of a vnet */
-enum { VLAN_TYPE = 0x8100, VLAN_MAX = 4094 };
+constexpr int TYPE_AT = 12;
+constexpr int TOKEN_AT = 14;
+constexpr int SENDER_AT = 22;
+constexpr int KIND_AT = 24;
+constexpr int VNET_AT = 25;
+constexpr int VNET_BYTES = 9;
+/* a frame of a bridge has its position in place of the name of a vnet */
+constexpr int SMALL = 1;
+constexpr int LARGE = 2;
+constexpr int OF_BRIDGE = 4;
+constexpr int VLAN_TYPE = 0x8100;
+constexpr int VLAN_MAX = 4094;
 
 struct sdn_probe sdn_probe_begin(const struct sdn_config *config, const Atoll__Sdn__V1__ProbeRequest *request,
                                  const char *node, struct atl_arena *arena)

@@ -12,13 +12,12 @@
 #include "core/zones/nics.h"
 
 /* IEEE 802 reserves the type for local experiments. The rules of the zones let it pass. */
-enum {
-    SDN_PROBE_TYPE = 0x88b5,
-    SDN_PROBE_HEADER_BYTES = 14,
-    SDN_PROBE_SMALL_BYTES = 46,
-    SDN_PROBE_TAG_BYTES = 4
-};
-enum { SDN_PROBE_UPLINKS_MAX = 8, SDN_PROBE_BRIDGES_MAX = 1024 };
+constexpr int SDN_PROBE_TYPE = 0x88b5;
+constexpr int SDN_PROBE_HEADER_BYTES = 14;
+constexpr int SDN_PROBE_SMALL_BYTES = 46;
+constexpr int SDN_PROBE_TAG_BYTES = 4;
+constexpr int SDN_PROBE_UPLINKS_MAX = 8;
+constexpr int SDN_PROBE_BRIDGES_MAX = 1024;
 
 struct sdn_probe_vnet {
     const Atoll__Sdn__V1__Vnet *vnet;

@@ -4,7 +4,7 @@
 #include "core/zones/check.h"
 #include "pure/config/marks.h"
 
-enum { USERS_NAMED = 10 };
+constexpr int USERS_NAMED = 10;
 
 static const enum atl_object_kind kinds[SDN_CONFIG_FILES] = {
     [SDN_ZONES] = ATL_OBJECT_ZONE,

@@ -8,7 +8,7 @@
 #include "pure/base/number.h"
 #include "pure/formats/base64.h"
 
-enum { DEFAULT_PORT = 51820 };
+constexpr int DEFAULT_PORT = 51820;
 
 bool sdn_wireguard_is_external(const Atoll__Sdn__V1__MemberSettings *member)
 {

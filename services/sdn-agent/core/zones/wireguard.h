@@ -9,10 +9,8 @@
 
 /* --- wireguard.c --- */
 
-enum {
-    SDN_WIREGUARD_OVERHEAD = 80, /* bytes of each packet over IPv6; IPv4 needs 20 less */
-    SDN_ALLOWED_MAX = 32,        /* networks behind one node */
-};
+constexpr int SDN_WIREGUARD_OVERHEAD = 80; /* bytes of each packet over IPv6; IPv4 needs 20 less */
+constexpr int SDN_ALLOWED_MAX = 32;        /* networks behind one node */
 
 struct sdn_endpoint {
     struct atl_cidr address; /* an empty text: none */

@@ -5,10 +5,8 @@
 #include "core/recovery/needs.h"
 #include "core/recovery/plan.h"
 
-enum {
-    SITE_HISTORY_S = 400 * 24 * 3600,
-    SITE_HISTORY_BYTES = 160 * 1024, /* of former members, and again of former needs */
-};
+constexpr int SITE_HISTORY_S = 400 * 24 * 3600;
+constexpr int SITE_HISTORY_BYTES = 160 * 1024; /* of former members, and again of former needs */
 
 struct site_members {
     Atoll__Recovery__V1__Member **items;

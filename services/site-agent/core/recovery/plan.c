@@ -10,7 +10,8 @@
 #include "pure/formats/calendar.h"
 #include "pure/storage/storage_map.h"
 
-enum { PLANS_MAX = 64, DEFAULT_AGE_MINUTES = 1560 };
+constexpr int PLANS_MAX = 64;
+constexpr int DEFAULT_AGE_MINUTES = 1560;
 
 const char *const site_verb_names[] = {"check", "rehearse", "move", "recover", "return"};
 const char *const site_step_names[SITE_STEPS] = {

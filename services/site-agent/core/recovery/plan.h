@@ -12,12 +12,10 @@
 #define SITE_RETURN_NOTE   SITE_RETURN_PREFIX "%" PRIu32 " to its site"
 #define SITE_RESCUE_NOTE   "Old guest before its return"
 
-enum {
-    SITE_MEMBERS_MAX = 500,
-    SITE_LAST_GROUP = 16,
-    SITE_FIRST_TEMPORARY_ID = 999000000,
-    SITE_FIRST_REHEARSAL_ID = 999900000, /* test restores use the ids before */
-};
+constexpr int SITE_MEMBERS_MAX = 500;
+constexpr int SITE_LAST_GROUP = 16;
+constexpr int SITE_FIRST_TEMPORARY_ID = 999000000;
+constexpr int SITE_FIRST_REHEARSAL_ID = 999900000; /* test restores use the ids before */
 
 extern const struct atl_collection site_plan_collection;
 

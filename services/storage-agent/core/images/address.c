@@ -6,7 +6,7 @@
 #include "pure/base/number.h"
 #include "pure/formats/ip.h"
 
-enum { MAPPED_BYTES = 12 };
+constexpr int MAPPED_BYTES = 12;
 
 static const char private_kind[] = "a private address";
 

@@ -6,7 +6,9 @@
 #include "core/images/url.h"
 #include "pure/formats/lines.h"
 
-enum { SHA256_DIGITS = 64, SHA512_DIGITS = 128, LINK_MAX_BYTES = 1024 };
+constexpr int SHA256_DIGITS = 64;
+constexpr int SHA512_DIGITS = 128;
+constexpr int LINK_MAX_BYTES = 1024;
 
 static const char hex_digits[] = "0123456789abcdefABCDEF";
 

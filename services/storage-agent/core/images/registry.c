@@ -7,7 +7,11 @@
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
-enum { SHA256_DIGITS = 64, TAG_MAX = 128, NAME_MAX_BYTES = 255, SHORT_DIGEST = 12, PLATFORMS_TEXT_MAX = 300 };
+constexpr int SHA256_DIGITS = 64;
+constexpr int TAG_MAX = 128;
+constexpr int NAME_MAX_BYTES = 255;
+constexpr int SHORT_DIGEST = 12;
+constexpr int PLATFORMS_TEXT_MAX = 300;
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz0123456789"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"

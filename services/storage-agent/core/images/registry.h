@@ -5,7 +5,8 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { STORAGE_LAYERS_MAX = 256, STORAGE_MANIFEST_MAX = 4 << 20 };
+constexpr int STORAGE_LAYERS_MAX = 256;
+constexpr int STORAGE_MANIFEST_MAX = 4 << 20;
 
 struct storage_reference {
     const char *host;   /* with its port; "registry-1.docker.io" for Docker Hub */

@@ -10,7 +10,7 @@
 /* Has a line "ID URL" for each URL with a password. images.cfg has the same URL with a mask. */
 #define STORAGE_SOURCE_PASSWORDS "priv/storage/images.urls"
 
-enum { STORAGE_SOURCES_MAX = 256 };
+constexpr int STORAGE_SOURCES_MAX = 256;
 
 struct storage_sources {
     /* The administrator's sources come first. A section with the id of a built-in source changes its

@@ -11,7 +11,10 @@
 #include "pure/formats/json_read.h"
 #include "pure/formats/lines.h"
 
-enum { DEBIAN_RELEASED = 13, WORD_MAX = 32, PATH_MAX_BYTES = 512, SHA256_DIGITS = 64 };
+constexpr int DEBIAN_RELEASED = 13;
+constexpr int WORD_MAX = 32;
+constexpr int PATH_MAX_BYTES = 512;
+constexpr int SHA256_DIGITS = 64;
 
 #define DIGITS          "0123456789"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyz.-" DIGITS

@@ -6,7 +6,7 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { STORAGE_TEMPLATES_MAX = 4096 };
+constexpr int STORAGE_TEMPLATES_MAX = 4096;
 
 /* Reads streams/v1/index.json, and returns the path of the list of images. Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code storage_streams_path(const char *text, size_t length, struct atl_arena *arena,

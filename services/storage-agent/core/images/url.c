@@ -10,7 +10,7 @@
 #include "pure/formats/url.h"
 #include "pure/formats/utf8.h"
 
-enum { NAME_MAX_BYTES = 255 };
+constexpr int NAME_MAX_BYTES = 255;
 
 struct parts {
     int scheme_length; /* with "://" */

@@ -6,7 +6,8 @@
 #include "pure/base/arena.h"
 #include "pure/base/error.h"
 
-enum { STORAGE_MEMBERS_MAX = 256, STORAGE_MANIFEST_MAX = 1 << 20 };
+constexpr int STORAGE_MEMBERS_MAX = 256;
+constexpr int STORAGE_MANIFEST_MAX = 1 << 20;
 
 /* An entry of a tar archive, other than a folder. */
 struct storage_tar_entry {

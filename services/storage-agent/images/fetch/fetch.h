@@ -10,7 +10,7 @@
 #include "pure/base/buf.h"
 #include "pure/base/error.h"
 
-enum { STORAGE_FETCH_OUTPUT_FD = 3 };
+constexpr int STORAGE_FETCH_OUTPUT_FD = 3;
 
 struct storage_fetch {
     const Atoll__Image__V1__Fetch *job;

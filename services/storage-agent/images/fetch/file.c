@@ -10,7 +10,10 @@
 #include "images/fetch/fetch.h"
 #include "io/fs.h"
 
-enum { LISTING_MAX = 8 << 20, STREAM_MAX = 64 << 20, SHA256_DIGITS = 64, MEDIA_TYPE_MAX = 128 };
+constexpr int LISTING_MAX = 8 << 20;
+constexpr int STREAM_MAX = 64 << 20;
+constexpr int SHA256_DIGITS = 64;
+constexpr int MEDIA_TYPE_MAX = 128;
 
 /* --- metadata --- */
 

@@ -9,8 +9,10 @@
 #include "images/fetch/fetch.h"
 #include "pure/formats/ip.h"
 
-enum { REDIRECTS_MAX = 10, HEADER_MAX = 8192 };
-enum { SKIPPED_MAX = 64 << 10 }; /* of a body that nobody reads; up to here, the connection stays usable */
+constexpr int REDIRECTS_MAX = 10;
+constexpr int HEADER_MAX = 8192;
+constexpr int SKIPPED_MAX =
+    64 << 10; /* of a body that nobody reads; up to here, the connection stays usable */
 
 /* --- the policy --- */
 

@@ -21,8 +21,8 @@
 #include "io/nobody.h"
 #include "pure/codec/codec.h"
 
-enum { JOB_MAX_BYTES = 1 << 20 };
-#define PROGRESS_PERIOD (200 * ATL_MS)
+constexpr int JOB_MAX_BYTES = 1 << 20;
+constexpr atl_ns PROGRESS_PERIOD = 200 * ATL_MS;
 
 static void send_event(const Atoll__Image__V1__FetchEvent *event)
 {

@@ -15,7 +15,11 @@
 #include "pure/formats/json_read.h"
 #include "pure/formats/utf8.h"
 
-enum { TOKEN_MAX = 1 << 20, TAG_PAGE_MAX = 8 << 20, TAGS_MAX = 50000, TAG_PAGES_MAX = 1000, TAG_MAX = 128 };
+constexpr int TOKEN_MAX = 1 << 20;
+constexpr int TAG_PAGE_MAX = 8 << 20;
+constexpr int TAGS_MAX = 50000;
+constexpr int TAG_PAGES_MAX = 1000;
+constexpr int TAG_MAX = 128;
 enum { NESTING_MAX = 3, PREFIX_LENGTH = 7 /* of "sha256:" */ };
 
 static const char manifest_types[] =

@@ -6,8 +6,9 @@
 #include "images/fetch/fetch.h"
 #include "io/wait.h"
 
-enum { FRUITLESS_MAX = 4, ATTEMPTS_MAX = 1000 };
-#define RETRY_PAUSE (500 * ATL_MS) /* doubles with each attempt that brings no new byte */
+constexpr int FRUITLESS_MAX = 4;
+constexpr int ATTEMPTS_MAX = 1000;
+constexpr atl_ns RETRY_PAUSE = 500 * ATL_MS; /* doubles with each attempt that brings no new byte */
 
 struct transfer {
     struct storage_fetch *fetch;

@@ -6,7 +6,8 @@
 #include "pure/base/array.h"
 #include "pure/formats/json_read.h"
 
-enum { TEXTS_MAX = 24, LAYERS_MAX = 16 };
+constexpr int TEXTS_MAX = 24;
+constexpr int LAYERS_MAX = 16;
 
 struct reader {
     const struct worker_disk_facts *facts;

@@ -9,7 +9,8 @@
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
 
-enum { CELLS = 7, DEPTH_MAX = 8 };
+constexpr int CELLS = 7;
+constexpr int DEPTH_MAX = 8;
 
 bool worker_next_row(char **text, char **cells, size_t count)
 {
