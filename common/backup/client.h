@@ -26,8 +26,8 @@ struct atl_pbs_repository {
 
 struct atl_pbs_client;
 /* Copies the repository. Does not connect. Errors: INVALID. */
-ATL_MUST_CHECK enum atl_code atl_pbs_client_new(const struct atl_pbs_repository *repository,
-                                                struct atl_pbs_client **ret_client, struct atl_error *err);
+enum atl_code atl_pbs_client_new(const struct atl_pbs_repository *repository,
+                                 struct atl_pbs_client **ret_client, struct atl_error *err);
 void atl_pbs_client_free(struct atl_pbs_client *client); /* accepts NULL; close its sessions first */
 void atl_pbs_client_free_ptr(struct atl_pbs_client **client);
 #define ATL_PBS_CLIENT_AT_EXIT ATL_CLEANUP(atl_pbs_client_free_ptr)
@@ -45,22 +45,20 @@ struct atl_pbs_call {
 };
 /* Any call. `ret_data` (may be NULL) returns the member "data", or NULL for null; release it with
  * json_object_put(). */
-ATL_MUST_CHECK enum atl_code atl_pbs_client_call(struct atl_pbs_client *client,
-                                                 const struct atl_pbs_call *call,
-                                                 struct json_object **ret_data, struct atl_error *err);
+enum atl_code atl_pbs_client_call(struct atl_pbs_client *client, const struct atl_pbs_call *call,
+                                  struct json_object **ret_data, struct atl_error *err);
 
 struct atl_pbs_status {
     uint64_t total_bytes, used_bytes, available_bytes;
 };
-ATL_MUST_CHECK enum atl_code atl_pbs_get_status(struct atl_pbs_client *client,
-                                                struct atl_pbs_status *ret_status, struct atl_error *err);
+enum atl_code atl_pbs_get_status(struct atl_pbs_client *client, struct atl_pbs_status *ret_status,
+                                 struct atl_error *err);
 
 /* Lists the client's namespace and all below it, by their full names. The root is "". */
-ATL_MUST_CHECK enum atl_code atl_pbs_list_namespaces(struct atl_pbs_client *client, struct atl_arena *arena,
-                                                     const char ***ret_names, size_t *ret_count,
-                                                     struct atl_error *err);
+enum atl_code atl_pbs_list_namespaces(struct atl_pbs_client *client, struct atl_arena *arena,
+                                      const char ***ret_names, size_t *ret_count, struct atl_error *err);
 /* Creates the client's namespace and its parents, as far as they are missing. */
-ATL_MUST_CHECK enum atl_code atl_pbs_ensure_namespace(struct atl_pbs_client *client, struct atl_error *err);
+enum atl_code atl_pbs_ensure_namespace(struct atl_pbs_client *client, struct atl_error *err);
 
 /* The functions below work in the client's namespace. Lists and their texts live in the arena. */
 struct atl_pbs_snapshot_info {
@@ -76,28 +74,21 @@ struct atl_pbs_snapshot_info {
     const char *verify_state, *verify_upid;    /* may be NULL; the state is "ok" or "failed" */
 };
 /* Newest first. `type` and `id` are filters and may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_pbs_list_snapshots(struct atl_pbs_client *client, const char *type,
-                                                    const char *id, struct atl_arena *arena,
-                                                    struct atl_pbs_snapshot_info **ret_snapshots,
-                                                    size_t *ret_count, struct atl_error *err);
+enum atl_code atl_pbs_list_snapshots(struct atl_pbs_client *client, const char *type, const char *id,
+                                     struct atl_arena *arena, struct atl_pbs_snapshot_info **ret_snapshots,
+                                     size_t *ret_count, struct atl_error *err);
 
-ATL_MUST_CHECK enum atl_code atl_pbs_get_notes(struct atl_pbs_client *client,
-                                               const struct atl_pbs_snapshot *snapshot, struct atl_buf *notes,
-                                               struct atl_error *err); /* appends */
-ATL_MUST_CHECK enum atl_code atl_pbs_set_notes(struct atl_pbs_client *client,
-                                               const struct atl_pbs_snapshot *snapshot, const char *notes,
-                                               struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_set_protected(struct atl_pbs_client *client,
-                                                   const struct atl_pbs_snapshot *snapshot, bool is_protected,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_delete_snapshot(struct atl_pbs_client *client,
-                                                     const struct atl_pbs_snapshot *snapshot,
-                                                     struct atl_error *err);
+enum atl_code atl_pbs_get_notes(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                struct atl_buf *notes, struct atl_error *err); /* appends */
+enum atl_code atl_pbs_set_notes(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                const char *notes, struct atl_error *err);
+enum atl_code atl_pbs_set_protected(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                    bool is_protected, struct atl_error *err);
+enum atl_code atl_pbs_delete_snapshot(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                      struct atl_error *err);
 /* Stores the text as client.log.blob, encrypted if `key` is not NULL. Keeps the last 16 MiB of a longer log.
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_upload_log(struct atl_pbs_client *client,
-                                                const struct atl_pbs_snapshot *snapshot,
-                                                const struct atl_pbs_key *key, const char *text,
-                                                struct atl_error *err);
+enum atl_code atl_pbs_upload_log(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                 const struct atl_pbs_key *key, const char *text, struct atl_error *err);
 
 #endif

@@ -15,13 +15,11 @@ struct atl_pbs_comparison {
     atl_pbs_progress_fn *progress; /* may be NULL */
     void *context;
 };
-ATL_MUST_CHECK enum atl_code atl_pbs_compare_disk(struct atl_pbs_reader *reader,
-                                                  const struct atl_pbs_comparison *comparison,
-                                                  bool **ret_differs, struct atl_error *err);
+enum atl_code atl_pbs_compare_disk(struct atl_pbs_reader *reader, const struct atl_pbs_comparison *comparison,
+                                   bool **ret_differs, struct atl_error *err);
 
 /* For a disk that equals the image in `present`. Errors: CONFLICT the two have different sizes or keys. */
-ATL_MUST_CHECK enum atl_code atl_pbs_compare_snapshots(struct atl_pbs_reader *reader,
-                                                       struct atl_pbs_reader *present, const char *name,
-                                                       bool **ret_differs, struct atl_error *err);
+enum atl_code atl_pbs_compare_snapshots(struct atl_pbs_reader *reader, struct atl_pbs_reader *present,
+                                        const char *name, bool **ret_differs, struct atl_error *err);
 
 #endif

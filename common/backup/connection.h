@@ -18,15 +18,14 @@ struct atl_pbs_connection {
 
 SSL_CTX *atl_pbs_tls_new(bool use_authorities);
 /* Connects, and checks the certificate. Errors: UNAVAILABLE, DEADLINE. */
-ATL_MUST_CHECK enum atl_code atl_pbs_connect(SSL_CTX *tls, const struct atl_pbs_repository *repository,
-                                             atl_ns deadline, struct atl_pbs_connection **ret_connection,
-                                             struct atl_error *err);
+enum atl_code atl_pbs_connect(SSL_CTX *tls, const struct atl_pbs_repository *repository, atl_ns deadline,
+                              struct atl_pbs_connection **ret_connection, struct atl_error *err);
 void atl_pbs_connection_free(struct atl_pbs_connection *connection); /* accepts NULL */
 
 /* These three never block. _queue encrypts into `unsent`; _flush sends what the socket takes. -1: it broke.
  */
-ATL_MUST_CHECK bool atl_pbs_connection_queue(struct atl_pbs_connection *connection, const void *bytes,
-                                             size_t size);
+[[nodiscard]] bool atl_pbs_connection_queue(struct atl_pbs_connection *connection, const void *bytes,
+                                            size_t size);
 ssize_t atl_pbs_connection_flush(struct atl_pbs_connection *connection);
 ssize_t atl_pbs_connection_read(struct atl_pbs_connection *connection, void *bytes,
                                 size_t size); /* -1: ended */
@@ -36,11 +35,10 @@ ssize_t atl_pbs_connection_read(struct atl_pbs_connection *connection, void *byt
 bool atl_pbs_connection_wait(const struct atl_pbs_connection *connection, int wake_fd, atl_ns deadline);
 
 /* Asks for a session. Returns the connection, and in `early` the bytes that came behind the answer. */
-ATL_MUST_CHECK enum atl_code atl_pbs_client_upgrade(struct atl_pbs_client *client, const char *kind,
-                                                    const char *protocol,
-                                                    const struct atl_pbs_snapshot *snapshot,
-                                                    struct atl_pbs_connection **ret_connection,
-                                                    struct atl_buf *early, struct atl_error *err);
+enum atl_code atl_pbs_client_upgrade(struct atl_pbs_client *client, const char *kind, const char *protocol,
+                                     const struct atl_pbs_snapshot *snapshot,
+                                     struct atl_pbs_connection **ret_connection, struct atl_buf *early,
+                                     struct atl_error *err);
 const struct atl_pbs_repository *atl_pbs_client_repository(const struct atl_pbs_client *client);
 /* Returns HOST:PORT, which the caller frees. */
 char *atl_pbs_authority_dup(const struct atl_pbs_repository *repository);

@@ -44,7 +44,7 @@ struct atl_extract_options {
 };
 
 /* Writes to a file, but skips blocks of zeros. Returns false with errno. */
-ATL_MUST_CHECK bool atl_extract_write_sparse(int fd, uint64_t offset, const void *bytes, size_t size);
+[[nodiscard]] bool atl_extract_write_sparse(int fd, uint64_t offset, const void *bytes, size_t size);
 
 /*
  * Extracts the remaining entries of the reader. After atl_pxar_seek(), a folder's content goes directly into
@@ -52,9 +52,8 @@ ATL_MUST_CHECK bool atl_extract_write_sparse(int fd, uint64_t offset, const void
  * Device nodes and extended attributes that the caller may not create are skipped. Blocks of zeros become
  * holes. Errors: those of the reader; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_pxar_extract(struct atl_pxar_reader *reader, int folder_fd,
-                                              const struct atl_extract_options *options,
-                                              struct atl_error *err);
+enum atl_code atl_pxar_extract(struct atl_pxar_reader *reader, int folder_fd,
+                               const struct atl_extract_options *options, struct atl_error *err);
 
 /* The same for entries from another source, in any order. Errors: ATL_E_INVALID a path; ATL_E_IO. */
 struct atl_extractor;
@@ -63,17 +62,17 @@ struct atl_extractor;
 struct atl_extractor *atl_extractor_new(int folder_fd, const struct atl_extract_options *options);
 void atl_extractor_free(struct atl_extractor **extractor);
 /* Call _begin(), then _write() for the content of a file, then _end() with the same entry. */
-ATL_MUST_CHECK enum atl_code atl_extractor_begin(struct atl_extractor *extractor,
-                                                 const struct atl_pxar_entry *entry, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_extractor_write(struct atl_extractor *extractor, uint64_t offset,
-                                                 const void *bytes, size_t size, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_extractor_end(struct atl_extractor *extractor,
-                                               const struct atl_pxar_entry *entry, struct atl_error *err);
+enum atl_code atl_extractor_begin(struct atl_extractor *extractor, const struct atl_pxar_entry *entry,
+                                  struct atl_error *err);
+enum atl_code atl_extractor_write(struct atl_extractor *extractor, uint64_t offset, const void *bytes,
+                                  size_t size, struct atl_error *err);
+enum atl_code atl_extractor_end(struct atl_extractor *extractor, const struct atl_pxar_entry *entry,
+                                struct atl_error *err);
 /* Returns the current file, borrowed until _end(), for a caller that writes the content itself. */
 int atl_extractor_file(const struct atl_extractor *extractor);
 /* True if an error was caused by a full disk or quota. */
 bool atl_extractor_is_full(const struct atl_extractor *extractor);
 /* Gives the folders their attributes. */
-ATL_MUST_CHECK enum atl_code atl_extractor_finish(struct atl_extractor *extractor, struct atl_error *err);
+enum atl_code atl_extractor_finish(struct atl_extractor *extractor, struct atl_error *err);
 
 #endif

@@ -21,7 +21,8 @@
 #define ATL_FILE_STREAM_ENDED "the stream of files ended too early" /* the text of that error */
 
 /* Exit codes of both programs, besides 0 and 1. */
-enum { ATL_FILE_STREAM_BROKEN = 4, ATL_FILE_STREAM_RETRY = 5 /* the previous backup may be damaged */ };
+constexpr int ATL_FILE_STREAM_BROKEN = 4;
+constexpr int ATL_FILE_STREAM_RETRY = 5; /* the previous backup may be damaged */
 
 enum {
     ATL_FILE_STREAM_REFERENCES_MAX = 500000, /* the kernel keeps about 1 KiB for each until it is filled */
@@ -37,7 +38,8 @@ struct atl_file_request {
     uint32_t is_urgent; /* 0: the next part of a pass over all files */
 };
 
-enum { ATL_FILE_STREAM_CHUNK_MAX = 16 << 20, ATL_FILE_STREAM_COMPARED_MAX = 10000000 /* files */ };
+constexpr int ATL_FILE_STREAM_CHUNK_MAX = 16 << 20;
+constexpr int ATL_FILE_STREAM_COMPARED_MAX = 10000000; /* files */
 
 struct atl_file_chunk {
     uint32_t size; /* at most ATL_FILE_STREAM_CHUNK_MAX */
@@ -50,8 +52,8 @@ struct atl_file_stream *atl_file_stream_new(int fd); /* fd is borrowed */
 
 struct atl_pxar_source atl_file_stream_source(struct atl_file_stream *stream);
 struct atl_pxar_sink atl_file_stream_sink(struct atl_file_stream *stream);
-ATL_MUST_CHECK enum atl_code atl_file_stream_write(struct atl_file_stream *stream, const void *bytes,
-                                                   size_t size, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_file_stream_flush(struct atl_file_stream *stream, struct atl_error *err);
+enum atl_code atl_file_stream_write(struct atl_file_stream *stream, const void *bytes, size_t size,
+                                    struct atl_error *err);
+enum atl_code atl_file_stream_flush(struct atl_file_stream *stream, struct atl_error *err);
 
 #endif

@@ -31,14 +31,11 @@ void atl_file_writer_done(struct atl_file_writer *writer);
  * content: empty unless the entry is a file that is not a reference. tar leaves sockets out.
  * Errors of all: ATL_E_IO reading; ATL_E_INVALID an ACL; those of file_stream.h.
  */
-ATL_MUST_CHECK enum atl_code atl_file_writer_add(struct atl_file_writer *writer,
-                                                 const struct atl_pxar_entry *entry,
-                                                 const struct atl_file_content *content,
-                                                 struct atl_error *err);
+enum atl_code atl_file_writer_add(struct atl_file_writer *writer, const struct atl_pxar_entry *entry,
+                                  const struct atl_file_content *content, struct atl_error *err);
 /* Adds a file with entry->size bytes of text; only for tar. */
-ATL_MUST_CHECK enum atl_code atl_file_writer_add_text(struct atl_file_writer *writer,
-                                                      const struct atl_pxar_entry *entry, const char *text,
-                                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_file_writer_finish(struct atl_file_writer *writer, struct atl_error *err);
+enum atl_code atl_file_writer_add_text(struct atl_file_writer *writer, const struct atl_pxar_entry *entry,
+                                       const char *text, struct atl_error *err);
+enum atl_code atl_file_writer_finish(struct atl_file_writer *writer, struct atl_error *err);
 
 #endif

@@ -23,8 +23,7 @@ struct atl_nbd_server {
 
 /* Serves a connection. Takes the descriptor, and borrows the server until the process ends. Errors:
  * ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code atl_nbd_server_add(const struct atl_nbd_server *server, int fd,
-                                                struct atl_error *err);
+enum atl_code atl_nbd_server_add(const struct atl_nbd_server *server, int fd, struct atl_error *err);
 /* The same in the caller's thread. Returns when the connection has ended. */
 void atl_nbd_server_run(const struct atl_nbd_server *server, int fd);
 

@@ -30,7 +30,7 @@ struct atl_pbs_pipeline {
 };
 
 /* Blocks until all items are finished, or until the transfer has failed. Returns its first error. */
-ATL_MUST_CHECK enum atl_code atl_pbs_pipeline_run(const struct atl_pbs_pipeline *pipeline,
-                                                  struct atl_pbs_transfer *transfer, struct atl_error *err);
+enum atl_code atl_pbs_pipeline_run(const struct atl_pbs_pipeline *pipeline, struct atl_pbs_transfer *transfer,
+                                   struct atl_error *err);
 
 #endif

@@ -14,9 +14,8 @@ struct atl_pbs_place {
 };
 
 /* Does not connect. Errors: INVALID the place has no repository, or a bad name or key. */
-ATL_MUST_CHECK enum atl_code atl_pbs_place_init(struct atl_pbs_place *place,
-                                                const Atoll__Backup__V1__BackupPlace *message,
-                                                struct atl_error *err);
+enum atl_code atl_pbs_place_init(struct atl_pbs_place *place, const Atoll__Backup__V1__BackupPlace *message,
+                                 struct atl_error *err);
 void atl_pbs_place_done(struct atl_pbs_place *place);
 #define ATL_PBS_PLACE_AT_EXIT ATL_CLEANUP(atl_pbs_place_done)
 

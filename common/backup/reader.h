@@ -23,31 +23,28 @@ struct atl_pbs_source {
 };
 
 /* The source for a snapshot in the folder of a store. `ns` may be NULL. Errors: ABSENT, INVALID. */
-ATL_MUST_CHECK enum atl_code atl_pbs_source_from_folder(const char *store, const char *ns,
-                                                        const struct atl_pbs_snapshot *snapshot,
-                                                        struct atl_pbs_source *ret_source,
-                                                        struct atl_error *err);
+enum atl_code atl_pbs_source_from_folder(const char *store, const char *ns,
+                                         const struct atl_pbs_snapshot *snapshot,
+                                         struct atl_pbs_source *ret_source, struct atl_error *err);
 
 struct atl_pbs_reader;
 /* Opens a snapshot on a server. The key is copied and may be NULL. The client is borrowed. */
-ATL_MUST_CHECK enum atl_code atl_pbs_reader_open(struct atl_pbs_client *client,
-                                                 const struct atl_pbs_snapshot *snapshot,
-                                                 const struct atl_pbs_key *key,
-                                                 struct atl_pbs_reader **ret_reader, struct atl_error *err);
+enum atl_code atl_pbs_reader_open(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                  const struct atl_pbs_key *key, struct atl_pbs_reader **ret_reader,
+                                  struct atl_error *err);
 /* Takes the source, also on failure. */
-ATL_MUST_CHECK enum atl_code atl_pbs_reader_open_source(const struct atl_pbs_source *source,
-                                                        const struct atl_pbs_snapshot *snapshot,
-                                                        const struct atl_pbs_key *key,
-                                                        struct atl_pbs_reader **ret_reader,
-                                                        struct atl_error *err);
+enum atl_code atl_pbs_reader_open_source(const struct atl_pbs_source *source,
+                                         const struct atl_pbs_snapshot *snapshot,
+                                         const struct atl_pbs_key *key, struct atl_pbs_reader **ret_reader,
+                                         struct atl_error *err);
 void atl_pbs_reader_free(struct atl_pbs_reader *reader); /* accepts NULL */
 
 const struct atl_pbs_manifest *atl_pbs_reader_manifest(const struct atl_pbs_reader *reader);
 /* Replaces the content of `data` with a small file, such as "qemu-server.conf.blob". */
-ATL_MUST_CHECK enum atl_code atl_pbs_reader_get_blob(struct atl_pbs_reader *reader, const char *name,
-                                                     struct atl_buf *data, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_reader_get_index(struct atl_pbs_reader *reader, const char *name,
-                                                      struct atl_pbs_index *ret_index, struct atl_error *err);
+enum atl_code atl_pbs_reader_get_blob(struct atl_pbs_reader *reader, const char *name, struct atl_buf *data,
+                                      struct atl_error *err);
+enum atl_code atl_pbs_reader_get_index(struct atl_pbs_reader *reader, const char *name,
+                                       struct atl_pbs_index *ret_index, struct atl_error *err);
 
 struct atl_pbs_restore {
     const char *name; /* of a fixed or dynamic index */
@@ -67,10 +64,8 @@ struct atl_pbs_restore {
     void *context;
 };
 /* Reads a whole image or stream in parallel. `ret_progress` may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_pbs_reader_restore(struct atl_pbs_reader *reader,
-                                                    const struct atl_pbs_restore *restore,
-                                                    struct atl_pbs_progress *ret_progress,
-                                                    struct atl_error *err);
+enum atl_code atl_pbs_reader_restore(struct atl_pbs_reader *reader, const struct atl_pbs_restore *restore,
+                                     struct atl_pbs_progress *ret_progress, struct atl_error *err);
 
 struct atl_pbs_view_options {
     unsigned cache_chunks; /* 0: 16 */
@@ -81,15 +76,15 @@ struct atl_pbs_view_options {
 
 /* Random access to an image or stream, with a cache of chunks. Free it before the reader. */
 struct atl_pbs_view;
-ATL_MUST_CHECK enum atl_code atl_pbs_view_open(struct atl_pbs_reader *reader, const char *name,
-                                               const struct atl_pbs_view_options *options, /* may be NULL */
-                                               struct atl_pbs_view **ret_view, struct atl_error *err);
+enum atl_code atl_pbs_view_open(struct atl_pbs_reader *reader, const char *name,
+                                const struct atl_pbs_view_options *options, /* may be NULL */
+                                struct atl_pbs_view **ret_view, struct atl_error *err);
 void atl_pbs_view_free(struct atl_pbs_view *view); /* accepts NULL */
 const struct atl_pbs_index *atl_pbs_view_index(const struct atl_pbs_view *view);
 /* Whether the chunk at this position of a fixed index has only zeros. Fetches nothing. */
 bool atl_pbs_view_is_hole(const struct atl_pbs_view *view, size_t position);
 /* Reads exactly `size` bytes. Errors: RANGE beyond the end. */
-ATL_MUST_CHECK enum atl_code atl_pbs_view_read(struct atl_pbs_view *view, uint64_t offset, void *data,
-                                               size_t size, struct atl_error *err);
+enum atl_code atl_pbs_view_read(struct atl_pbs_view *view, uint64_t offset, void *data, size_t size,
+                                struct atl_error *err);
 
 #endif

@@ -78,8 +78,8 @@ enum atl_code atl_pbs_source_from_folder(const char *store, const char *ns,
     atl_pbs_namespace_to_path(ns, &folder->snapshot);
     atl_buf_text(&folder->snapshot, name);
     if (access(folder->snapshot.data, F_OK) != 0) {
-        atl_fail(err, ATL_E_ABSENT, NULL, "cannot find the snapshot %s: %s", folder->snapshot.data,
-                 strerror(errno));
+        (void)atl_fail(err, ATL_E_ABSENT, NULL, "cannot find the snapshot %s: %s", folder->snapshot.data,
+                       strerror(errno));
         close_folder(folder);
         return ATL_E_ABSENT;
     }

@@ -100,7 +100,8 @@ static void *read_ahead(void *context)
         }
         size_t position = view->ahead_next++;
         if (!atl_pbs_archive_is_hole(&view->archive, position))
-            copy_from_chunk(view, position, 0, NULL, 0, NULL); /* a read of this chunk will report an error */
+            (void)copy_from_chunk(view, position, 0, NULL, 0,
+                                  NULL); /* a read of this chunk will report an error */
     }
     pthread_mutex_unlock(&view->transfer.lock);
     return NULL;
@@ -146,7 +147,7 @@ void atl_pbs_view_free(struct atl_pbs_view *view)
     view->ended = true;
     pthread_cond_broadcast(&view->ahead_wanted);
     pthread_mutex_unlock(&view->transfer.lock);
-    atl_pbs_transfer_join(&view->transfer, NULL);
+    (void)atl_pbs_transfer_join(&view->transfer, NULL);
     atl_pbs_transfer_done(&view->transfer);
     pthread_cond_destroy(&view->ahead_wanted);
     for (size_t i = 0; i < view->slot_count; i++)

@@ -259,7 +259,7 @@ static void *run_session(void *context)
 {
     struct atl_pbs_session *session = context;
     struct atl_error failure = {0};
-    serve_calls(session, &failure);
+    (void)serve_calls(session, &failure);
     if (session->stopping)
         say_goodbye(session);
     shutdown(session->connection->fd, SHUT_RDWR);

@@ -14,11 +14,9 @@
 enum atl_pbs_session_kind { ATL_PBS_SESSION_BACKUP, ATL_PBS_SESSION_READER };
 
 struct atl_pbs_session;
-ATL_MUST_CHECK enum atl_code atl_pbs_session_open(struct atl_pbs_client *client,
-                                                  enum atl_pbs_session_kind kind,
-                                                  const struct atl_pbs_snapshot *snapshot,
-                                                  struct atl_pbs_session **ret_session,
-                                                  struct atl_error *err);
+enum atl_code atl_pbs_session_open(struct atl_pbs_client *client, enum atl_pbs_session_kind kind,
+                                   const struct atl_pbs_snapshot *snapshot,
+                                   struct atl_pbs_session **ret_session, struct atl_error *err);
 /* Fails all running and later requests. */
 void atl_pbs_session_cancel(struct atl_pbs_session *session);
 /* The server discards a backup that was not finished. Accepts NULL. No request may be running. */
@@ -34,33 +32,31 @@ struct atl_pbs_request {
     size_t reply_max_bytes; /* 0: 1 MiB */
 };
 /* Any request. Replaces the content of `reply`, which may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_pbs_session_request(struct atl_pbs_session *session,
-                                                     const struct atl_pbs_request *request,
-                                                     struct atl_buf *reply, struct atl_error *err);
+enum atl_code atl_pbs_session_request(struct atl_pbs_session *session, const struct atl_pbs_request *request,
+                                      struct atl_buf *reply, struct atl_error *err);
 
 /* Reader sessions. Both replace the content of `bytes` and check nothing. Download an index before its
  * chunks. */
-ATL_MUST_CHECK enum atl_code atl_pbs_session_get_file(struct atl_pbs_session *session, const char *name,
-                                                      struct atl_buf *bytes, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_session_get_chunk(struct atl_pbs_session *session,
-                                                       const struct atl_pbs_digest *digest,
-                                                       struct atl_buf *bytes, struct atl_error *err);
+enum atl_code atl_pbs_session_get_file(struct atl_pbs_session *session, const char *name,
+                                       struct atl_buf *bytes, struct atl_error *err);
+enum atl_code atl_pbs_session_get_chunk(struct atl_pbs_session *session, const struct atl_pbs_digest *digest,
+                                        struct atl_buf *bytes, struct atl_error *err);
 
 /*
  * Only Atoll's server has this call, POST /locate. The body is a list of digests, and the answer has a number
  * for each: 64 bits, little-endian, in the order of the server's disk.
  */
 constexpr int ATL_PBS_LOCATE_MAX = 4096;
-ATL_MUST_CHECK bool atl_pbs_session_locate(struct atl_pbs_session *session,
-                                           const struct atl_pbs_digest *digests, size_t count,
-                                           uint64_t *ret_places);
+[[nodiscard]] bool atl_pbs_session_locate(struct atl_pbs_session *session,
+                                          const struct atl_pbs_digest *digests, size_t count,
+                                          uint64_t *ret_places);
 
 /* Backup sessions. Gets a file of the group's last snapshot; the chunks of an index are then known. Errors:
  * ABSENT. */
-ATL_MUST_CHECK enum atl_code atl_pbs_session_get_previous(struct atl_pbs_session *session, const char *name,
-                                                          struct atl_buf *bytes, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_session_put_blob(struct atl_pbs_session *session, const char *name,
-                                                      const struct atl_buf *blob, struct atl_error *err);
+enum atl_code atl_pbs_session_get_previous(struct atl_pbs_session *session, const char *name,
+                                           struct atl_buf *bytes, struct atl_error *err);
+enum atl_code atl_pbs_session_put_blob(struct atl_pbs_session *session, const char *name,
+                                       const struct atl_buf *blob, struct atl_error *err);
 
 /* An index that is open for writing. */
 struct atl_pbs_upload {
@@ -69,21 +65,19 @@ struct atl_pbs_upload {
     int64_t wid;
 };
 /* The ending of `name` gives the kind. `size` and `reuse_csum` (may be NULL) are for fixed indexes. */
-ATL_MUST_CHECK enum atl_code atl_pbs_upload_open(struct atl_pbs_session *session, const char *name,
-                                                 uint64_t size, const struct atl_pbs_digest *reuse_csum,
-                                                 struct atl_pbs_upload *ret_upload, struct atl_error *err);
+enum atl_code atl_pbs_upload_open(struct atl_pbs_session *session, const char *name, uint64_t size,
+                                  const struct atl_pbs_digest *reuse_csum, struct atl_pbs_upload *ret_upload,
+                                  struct atl_error *err);
 /* `size` is that of the plain data. */
-ATL_MUST_CHECK enum atl_code atl_pbs_upload_chunk(const struct atl_pbs_upload *upload,
-                                                  const struct atl_pbs_digest *digest, size_t size,
-                                                  const struct atl_buf *blob, struct atl_error *err);
+enum atl_code atl_pbs_upload_chunk(const struct atl_pbs_upload *upload, const struct atl_pbs_digest *digest,
+                                   size_t size, const struct atl_buf *blob, struct atl_error *err);
 /*
  * Sends the entries of the complete `index` and closes it. All its chunks must be uploaded or known. After
  * `reuse_csum`, `changed` has one flag for each chunk, and only these entries are sent; otherwise it is NULL.
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_upload_close(const struct atl_pbs_upload *upload,
-                                                  const struct atl_pbs_index *index, const bool *changed,
-                                                  struct atl_error *err);
+enum atl_code atl_pbs_upload_close(const struct atl_pbs_upload *upload, const struct atl_pbs_index *index,
+                                   const bool *changed, struct atl_error *err);
 /* Commits the snapshot. Put the manifest first. */
-ATL_MUST_CHECK enum atl_code atl_pbs_session_finish(struct atl_pbs_session *session, struct atl_error *err);
+enum atl_code atl_pbs_session_finish(struct atl_pbs_session *session, struct atl_error *err);
 
 #endif

@@ -35,19 +35,19 @@ void atl_tar_reader_free(struct atl_tar_reader **reader);
  * Returns the next entry, valid until the next one, or NULL after the end mark. An unknown name in an ACL
  * gets the id UINT32_MAX, which Linux refuses.
  */
-ATL_MUST_CHECK enum atl_code atl_tar_next(struct atl_tar_reader *reader,
-                                          const struct atl_pxar_entry **ret_entry, struct atl_error *err);
+enum atl_code atl_tar_next(struct atl_tar_reader *reader, const struct atl_pxar_entry **ret_entry,
+                           struct atl_error *err);
 
 struct atl_tar_block {
     const void *bytes; /* valid until the next call; NULL: the file has ended */
     size_t size;
     uint64_t offset; /* skips holes */
 };
-ATL_MUST_CHECK enum atl_code atl_tar_read(struct atl_tar_reader *reader, struct atl_tar_block *ret_block,
-                                          struct atl_error *err);
+enum atl_code atl_tar_read(struct atl_tar_reader *reader, struct atl_tar_block *ret_block,
+                           struct atl_error *err);
 
 /* Extracts the entry that atl_tar_next() has returned. Errors: also those of the extractor. */
-ATL_MUST_CHECK enum atl_code atl_tar_extract(struct atl_tar_reader *reader, struct atl_extractor *extractor,
-                                             const struct atl_pxar_entry *entry, struct atl_error *err);
+enum atl_code atl_tar_extract(struct atl_tar_reader *reader, struct atl_extractor *extractor,
+                              const struct atl_pxar_entry *entry, struct atl_error *err);
 
 #endif

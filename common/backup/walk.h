@@ -26,12 +26,12 @@ enum atl_code atl_walk_fail(const char *path, struct atl_error *err);
 
 /* Each of the two stops at the first error of fn, and returns it. A removed folder is empty. */
 typedef enum atl_code atl_walk_name_fn(const char *name, void *user, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_walk_names(int folder_fd, const char *path, atl_walk_name_fn *fn, void *user,
-                                            struct atl_error *err);
+enum atl_code atl_walk_names(int folder_fd, const char *path, atl_walk_name_fn *fn, void *user,
+                             struct atl_error *err);
 /* The items have descriptors, which fn borrows. To enter a folder, fn calls this function again. */
 typedef enum atl_code atl_walk_item_fn(const struct atl_walk_item *item, void *user, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_walk_items(const struct atl_walk_item *folder, atl_walk_item_fn *fn,
-                                            void *user, struct atl_error *err);
+enum atl_code atl_walk_items(const struct atl_walk_item *folder, atl_walk_item_fn *fn, void *user,
+                             struct atl_error *err);
 /* For an item with a descriptor, below a folder on `device`. A btrfs subvolume is not a mount, although it
  * has its own device. */
 bool atl_walk_is_mount(const struct atl_walk_item *item, dev_t device);
@@ -50,7 +50,7 @@ void atl_walker_free(struct atl_walker **walker);
 /* Converts item->info, and makes no system call. A later name of the same file becomes a hard link. */
 struct atl_pxar_entry atl_walker_describe(struct atl_walker *walker, const struct atl_walk_item *item);
 /* Adds the text of a symbolic link and the extended attributes. They are valid until the next call. */
-ATL_MUST_CHECK enum atl_code atl_walker_complete(struct atl_walker *walker, const struct atl_walk_item *item,
-                                                 struct atl_pxar_entry *entry, struct atl_error *err);
+enum atl_code atl_walker_complete(struct atl_walker *walker, const struct atl_walk_item *item,
+                                  struct atl_pxar_entry *entry, struct atl_error *err);
 
 #endif

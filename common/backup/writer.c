@@ -133,7 +133,8 @@ enum atl_code atl_pbs_backup_fail(struct atl_pbs_backup *backup, enum atl_code c
 
 void atl_pbs_backup_cancel(struct atl_pbs_backup *backup)
 {
-    atl_pbs_backup_fail(backup, ATL_E_CANCELLED, &(struct atl_error){.text = "the backup was cancelled"});
+    (void)atl_pbs_backup_fail(backup, ATL_E_CANCELLED,
+                              &(struct atl_error){.text = "the backup was cancelled"});
 }
 
 void atl_pbs_backup_free(struct atl_pbs_backup *backup)

@@ -21,12 +21,11 @@ struct atl_pbs_backup_options {
 
 struct atl_pbs_backup;
 /* The client is borrowed until the backup is freed. */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_begin(struct atl_pbs_client *client,
-                                                  const struct atl_pbs_snapshot *snapshot,
-                                                  const struct atl_pbs_backup_options *options,
-                                                  struct atl_pbs_backup **ret_backup, struct atl_error *err);
+enum atl_code atl_pbs_backup_begin(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
+                                   const struct atl_pbs_backup_options *options,
+                                   struct atl_pbs_backup **ret_backup, struct atl_error *err);
 /* Writes the manifest and commits the snapshot. */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_finish(struct atl_pbs_backup *backup, struct atl_error *err);
+enum atl_code atl_pbs_backup_finish(struct atl_pbs_backup *backup, struct atl_error *err);
 void atl_pbs_backup_cancel(struct atl_pbs_backup *backup); /* from any thread */
 void atl_pbs_backup_free(struct atl_pbs_backup *backup);   /* accepts NULL */
 
@@ -40,13 +39,12 @@ const struct atl_pbs_manifest *atl_pbs_backup_previous(const struct atl_pbs_back
  * An index of that snapshot, checked against its manifest; borrowed from the backup. Its chunks count as
  * known. Errors: ABSENT no usable index exists; the backup can go on.
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_previous_index(struct atl_pbs_backup *backup, const char *name,
-                                                           const struct atl_pbs_index **ret_index,
-                                                           struct atl_error *err);
+enum atl_code atl_pbs_backup_previous_index(struct atl_pbs_backup *backup, const char *name,
+                                            const struct atl_pbs_index **ret_index, struct atl_error *err);
 
 /* Adds a small file. `name` ends with ".blob". Errors: LIMIT more than 16 MiB. */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_add_blob(struct atl_pbs_backup *backup, const char *name,
-                                                     const void *data, size_t size, struct atl_error *err);
+enum atl_code atl_pbs_backup_add_blob(struct atl_pbs_backup *backup, const char *name, const void *data,
+                                      size_t size, struct atl_error *err);
 
 struct atl_pbs_image {
     const char *name; /* such as "drive-scsi0.img.fidx" */
@@ -75,10 +73,8 @@ struct atl_pbs_written {
 };
 
 /* Writes a whole image. `ret_written` may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_add_image(struct atl_pbs_backup *backup,
-                                                      const struct atl_pbs_image *image,
-                                                      struct atl_pbs_written *ret_written,
-                                                      struct atl_error *err);
+enum atl_code atl_pbs_backup_add_image(struct atl_pbs_backup *backup, const struct atl_pbs_image *image,
+                                       struct atl_pbs_written *ret_written, struct atl_error *err);
 
 struct atl_pbs_stream_options {
     const char *name;              /* such as "root.pxar.didx" */
@@ -89,22 +85,19 @@ struct atl_pbs_stream_options {
 
 /* A stream belongs to one thread. Other threads hash, compress and upload its chunks. */
 struct atl_pbs_stream;
-ATL_MUST_CHECK enum atl_code atl_pbs_stream_open(struct atl_pbs_backup *backup,
-                                                 const struct atl_pbs_stream_options *options,
-                                                 struct atl_pbs_stream **ret_stream, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_stream_write(struct atl_pbs_stream *stream, const void *data,
-                                                  size_t size, struct atl_error *err);
+enum atl_code atl_pbs_stream_open(struct atl_pbs_backup *backup, const struct atl_pbs_stream_options *options,
+                                  struct atl_pbs_stream **ret_stream, struct atl_error *err);
+enum atl_code atl_pbs_stream_write(struct atl_pbs_stream *stream, const void *data, size_t size,
+                                   struct atl_error *err);
 /*
  * Ends the current chunk, and appends the chunks `first` to `first + count - 1` of an index from
  * atl_pbs_backup_previous_index().
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_stream_splice(struct atl_pbs_stream *stream,
-                                                   const struct atl_pbs_index *previous, size_t first,
-                                                   size_t count, struct atl_error *err);
+enum atl_code atl_pbs_stream_splice(struct atl_pbs_stream *stream, const struct atl_pbs_index *previous,
+                                    size_t first, size_t count, struct atl_error *err);
 /* Completes the stream and adds it to the manifest. `ret_written` may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_pbs_stream_finish(struct atl_pbs_stream *stream,
-                                                   struct atl_pbs_written *ret_written,
-                                                   struct atl_error *err);
+enum atl_code atl_pbs_stream_finish(struct atl_pbs_stream *stream, struct atl_pbs_written *ret_written,
+                                    struct atl_error *err);
 void atl_pbs_stream_free(struct atl_pbs_stream *stream); /* always, before the backup; accepts NULL */
 
 #endif

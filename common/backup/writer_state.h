@@ -21,14 +21,14 @@ struct atl_pbs_backup {
 };
 
 /* Uploads `data` unless the server has the chunk. packer->blob is then the uploaded blob, or empty. */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_put_chunk(
-    struct atl_pbs_backup *backup, const struct atl_pbs_upload *upload, struct atl_pbs_packer *packer,
-    const struct atl_buf *data, const struct atl_pbs_digest *digest, struct atl_error *err);
+enum atl_code atl_pbs_backup_put_chunk(struct atl_pbs_backup *backup, const struct atl_pbs_upload *upload,
+                                       struct atl_pbs_packer *packer, const struct atl_buf *data,
+                                       const struct atl_pbs_digest *digest, struct atl_error *err);
 /* Ends the whole backup with this error, unless it has one. Returns the first error, also in *error. */
 enum atl_code atl_pbs_backup_fail(struct atl_pbs_backup *backup, enum atl_code code, struct atl_error *error);
 /* Adds a closed index to the manifest. */
-ATL_MUST_CHECK enum atl_code atl_pbs_backup_add_index(struct atl_pbs_backup *backup, const char *name,
-                                                      const struct atl_pbs_index *index,
-                                                      struct atl_pbs_digest *ret_csum, struct atl_error *err);
+enum atl_code atl_pbs_backup_add_index(struct atl_pbs_backup *backup, const char *name,
+                                       const struct atl_pbs_index *index, struct atl_pbs_digest *ret_csum,
+                                       struct atl_error *err);
 
 #endif

@@ -175,7 +175,7 @@ void atl_pbs_stream_free(struct atl_pbs_stream *stream)
         return;
     if (!stream->ended) /* the server cannot finish a backup with an open index */
         atl_pbs_backup_cancel(stream->backup);
-    end_threads(stream, NULL);
+    (void)end_threads(stream, NULL);
     atl_pbs_transfer_done(&stream->transfer);
     atl_pbs_index_done(&stream->index);
     atl_buf_done(&stream->current);

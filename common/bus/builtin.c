@@ -13,7 +13,7 @@ static void handle_ping(struct atl_bus *bus, struct atl_request *request, const 
     reply.version = bus->version;
     pb_bus_ping_reply_set_pid(&reply, getpid());
     pb_bus_ping_reply_set_uptime_ns(&reply, atl_clock_monotonic() - bus->opened_at);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(bus_v1_Health, struct atl_bus, .Ping = handle_ping);

@@ -90,8 +90,8 @@ struct atl_bus_options {
     const char *const *make_folders;
 };
 
-ATL_MUST_CHECK enum atl_code atl_bus_open(const struct atl_bus_options *options, struct atl_bus **ret_bus,
-                                          struct atl_error *err);
+enum atl_code atl_bus_open(const struct atl_bus_options *options, struct atl_bus **ret_bus,
+                           struct atl_error *err);
 /*
  * Calls in flight end without their callbacks. Requests being served are cancelled (on_cancel runs) and then
  * freed, so do not answer them afterwards. Sockets close without lingering. Do not call it from a bus
@@ -116,8 +116,8 @@ struct atl_bus_cluster {
  * Returns the public key for a key file. Creates the file if it is missing.
  * Errors: ATL_E_IO, ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code atl_bus_key(const char *key_file, uint8_t ret_public_key[ATL_BUS_KEY_SIZE],
-                                         struct atl_error *err);
+enum atl_code atl_bus_key(const char *key_file, uint8_t ret_public_key[ATL_BUS_KEY_SIZE],
+                          struct atl_error *err);
 
 /*
  * Connects the bus to the nodes in the directory. Call it once, after atl_bus_open(). The bus listens at the
@@ -126,8 +126,8 @@ ATL_MUST_CHECK enum atl_code atl_bus_key(const char *key_file, uint8_t ret_publi
  *
  * Errors: ATL_E_IO cannot read or create the key; ATL_E_INVALID the file contains no valid key.
  */
-ATL_MUST_CHECK enum atl_code atl_bus_join_cluster(struct atl_bus *bus, const struct atl_bus_cluster *cluster,
-                                                  struct atl_error *err);
+enum atl_code atl_bus_join_cluster(struct atl_bus *bus, const struct atl_bus_cluster *cluster,
+                                   struct atl_error *err);
 /*
  * For a service that stays connected to all nodes for work in the background: its heartbeats pause for a
  * second for each eight nodes, so they need 3 to 11 s to notice a dead node. Call it before
@@ -266,11 +266,9 @@ void atl_call_cancel(struct atl_call *call); /* the callback is not called */
  * Blocking call for task workers and tools: runs the bus's loop until the reply arrives. The output lives in
  * `arena`.
  */
-ATL_MUST_CHECK enum atl_code atl_bus_call_wait(struct atl_bus *bus, const struct atl_rpc *rpc,
-                                               const ProtobufCMessage *input,
-                                               const struct atl_call_options *options,
-                                               struct atl_arena *arena, const ProtobufCMessage **ret_output,
-                                               struct atl_error *err);
+enum atl_code atl_bus_call_wait(struct atl_bus *bus, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                const struct atl_call_options *options, struct atl_arena *arena,
+                                const ProtobufCMessage **ret_output, struct atl_error *err);
 
 /* A ProtobufCService whose generated stubs call over this bus with each method's own deadline; freed with the
  * bus. */

@@ -199,7 +199,7 @@ void atl_bus_replay(struct atl_request *request, const ProtobufCMessage *input, 
         atl_assert(reply.event[reply.n_event] != NULL); /* we packed it */
         reply.n_event++;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 enum atl_code atl_bus_publisher_open(struct atl_bus *bus, struct atl_error *err)

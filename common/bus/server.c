@@ -38,7 +38,7 @@ static void grow_methods(struct atl_bus *bus)
 
 static void answer_index(struct atl_request *request, const ProtobufCMessage *, void *)
 {
-    atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
+    (void)atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
 }
 
 void atl_bus_add_method(struct atl_bus *bus, const struct atl_bus_method *method)

@@ -43,18 +43,16 @@ struct atl_client {
 #define ATL_REQUEST(method, request) &atl_rpc_##method, &((const ATL_INPUT_##method *){request})->base
 
 /* Calls a method that is chosen at run time. An assertion checks the request, and nothing the reply. */
-ATL_MUST_CHECK enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
-                                             const ProtobufCMessage *input, void *ret_reply,
-                                             struct atl_error *err);
+enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
+                              const ProtobufCMessage *input, void *ret_reply, struct atl_error *err);
 /* Calls a method that answers with a task. *ret_upid is NULL if it has started none. ret_upid may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_client_start_task(const struct atl_client *client, const struct atl_rpc *rpc,
-                                                   const ProtobufCMessage *input, const char **ret_upid,
-                                                   struct atl_error *err);
+enum atl_code atl_client_start_task(const struct atl_client *client, const struct atl_rpc *rpc,
+                                    const ProtobufCMessage *input, const char **ret_upid,
+                                    struct atl_error *err);
 
 /* Asks the node of the task, and does not wait. */
-ATL_MUST_CHECK enum atl_code atl_client_read_task(const struct atl_client *client, const char *upid,
-                                                  const Atoll__Task__V1__GetStatusReply **ret_status,
-                                                  struct atl_error *err);
+enum atl_code atl_client_read_task(const struct atl_client *client, const char *upid,
+                                   const Atoll__Task__V1__GetStatusReply **ret_status, struct atl_error *err);
 
 struct atl_client_wait {
     struct atl_task *own_task; /* shows the progress, and its stop ends the wait; may be NULL */
@@ -76,7 +74,7 @@ struct atl_client_wait {
  * Errors: ATL_E_STATE the task has failed, with its exit status; ATL_E_CANCELLED the own task was stopped;
  * ATL_E_UNAVAILABLE with tolerates_errors, the patience has ended; otherwise those of the status method.
  */
-ATL_MUST_CHECK enum atl_code atl_client_wait_task(const struct atl_client *client, const char *upid,
-                                                  struct atl_client_wait options, struct atl_error *err);
+enum atl_code atl_client_wait_task(const struct atl_client *client, const char *upid,
+                                   struct atl_client_wait options, struct atl_error *err);
 
 #endif

@@ -59,32 +59,24 @@ struct atl_guest_status {
     const char *lock;
 };
 
-ATL_MUST_CHECK enum atl_code atl_guest_read_config(const struct atl_client *client,
-                                                   struct atl_guest_ref guest,
-                                                   struct atl_guest_config *ret_config,
-                                                   struct atl_error *err);
+enum atl_code atl_guest_read_config(const struct atl_client *client, struct atl_guest_ref guest,
+                                    struct atl_guest_config *ret_config, struct atl_error *err);
 /* Reads the settings without the pending changes. */
-ATL_MUST_CHECK enum atl_code atl_guest_read_current_config(const struct atl_client *client,
-                                                           struct atl_guest_ref guest,
-                                                           struct atl_guest_config *ret_config,
-                                                           struct atl_error *err);
+enum atl_code atl_guest_read_current_config(const struct atl_client *client, struct atl_guest_ref guest,
+                                            struct atl_guest_config *ret_config, struct atl_error *err);
 /* Lists the snapshots, and one entry for the present state. */
-ATL_MUST_CHECK enum atl_code atl_guest_list_snapshots(const struct atl_client *client,
-                                                      struct atl_guest_ref guest,
-                                                      const Atoll__Guest__V1__ListSnapshotsReply **ret_list,
-                                                      struct atl_error *err);
+enum atl_code atl_guest_list_snapshots(const struct atl_client *client, struct atl_guest_ref guest,
+                                       const Atoll__Guest__V1__ListSnapshotsReply **ret_list,
+                                       struct atl_error *err);
 /* Fails with the cause if the guest cannot migrate to another cluster. */
-ATL_MUST_CHECK enum atl_code atl_guest_check_remote(const struct atl_client *client,
-                                                    struct atl_guest_ref guest, bool deletes_source,
-                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_guest_read_status(const struct atl_client *client,
-                                                   struct atl_guest_ref guest,
-                                                   struct atl_guest_status *ret_status,
-                                                   struct atl_error *err);
+enum atl_code atl_guest_check_remote(const struct atl_client *client, struct atl_guest_ref guest,
+                                     bool deletes_source, struct atl_error *err);
+enum atl_code atl_guest_read_status(const struct atl_client *client, struct atl_guest_ref guest,
+                                    struct atl_guest_status *ret_status, struct atl_error *err);
 /* deleted names the settings to remove, with commas; it may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_guest_configure(const struct atl_client *client, struct atl_guest_ref guest,
-                                                 struct atl_guest_settings settings, const char *deleted,
-                                                 struct atl_error *err);
+enum atl_code atl_guest_configure(const struct atl_client *client, struct atl_guest_ref guest,
+                                  struct atl_guest_settings settings, const char *deleted,
+                                  struct atl_error *err);
 
 /* --- These start a task, and return it as atl_client_start_task() does. --- */
 
@@ -99,21 +91,17 @@ enum atl_guest_action {
     ATL_GUEST_PURGE,         /* deletes the guest, and removes it from jobs and from HA */
     ATL_GUEST_DISCARD,       /* the same for a throwaway, which skips the bin */
 };
-ATL_MUST_CHECK enum atl_code atl_guest_act(const struct atl_client *client, struct atl_guest_ref guest,
-                                           enum atl_guest_action action, const char **ret_upid,
-                                           struct atl_error *err);
+enum atl_code atl_guest_act(const struct atl_client *client, struct atl_guest_ref guest,
+                            enum atl_guest_action action, const char **ret_upid, struct atl_error *err);
 /* Stops a guest even if it has a lock. */
-ATL_MUST_CHECK enum atl_code atl_guest_stop_locked(const struct atl_client *client,
-                                                   struct atl_guest_ref guest, const char **ret_upid,
-                                                   struct atl_error *err);
+enum atl_code atl_guest_stop_locked(const struct atl_client *client, struct atl_guest_ref guest,
+                                    const char **ret_upid, struct atl_error *err);
 /* Shuts a guest down. The task fails if it still runs after the timeout. */
-ATL_MUST_CHECK enum atl_code atl_guest_shut_down(const struct atl_client *client, struct atl_guest_ref guest,
-                                                 int64_t timeout_s, const char **ret_upid,
-                                                 struct atl_error *err);
+enum atl_code atl_guest_shut_down(const struct atl_client *client, struct atl_guest_ref guest,
+                                  int64_t timeout_s, const char **ret_upid, struct atl_error *err);
 /* Migrates a guest that does not run. */
-ATL_MUST_CHECK enum atl_code atl_guest_migrate(const struct atl_client *client, struct atl_guest_ref guest,
-                                               const char *target, const char **ret_upid,
-                                               struct atl_error *err);
+enum atl_code atl_guest_migrate(const struct atl_client *client, struct atl_guest_ref guest,
+                                const char *target, const char **ret_upid, struct atl_error *err);
 
 struct atl_guest_remote {
     const Atoll__Remote__V1__Target *target;
@@ -122,10 +110,9 @@ struct atl_guest_remote {
     bool vm_may_run;
 };
 /* Migrates a guest to another cluster. A container that runs restarts there. */
-ATL_MUST_CHECK enum atl_code atl_guest_migrate_remote(const struct atl_client *client,
-                                                      struct atl_guest_ref guest,
-                                                      struct atl_guest_remote remote, const char **ret_upid,
-                                                      struct atl_error *err);
+enum atl_code atl_guest_migrate_remote(const struct atl_client *client, struct atl_guest_ref guest,
+                                       struct atl_guest_remote remote, const char **ret_upid,
+                                       struct atl_error *err);
 
 /* Each text may be NULL. */
 struct atl_guest_clone {
@@ -137,8 +124,7 @@ struct atl_guest_clone {
     const char *target;
     bool is_full; /* false: the default of the source */
 };
-ATL_MUST_CHECK enum atl_code atl_guest_clone(const struct atl_client *client, struct atl_guest_ref source,
-                                             struct atl_guest_clone clone, const char **ret_upid,
-                                             struct atl_error *err);
+enum atl_code atl_guest_clone(const struct atl_client *client, struct atl_guest_ref source,
+                              struct atl_guest_clone clone, const char **ret_upid, struct atl_error *err);
 
 #endif

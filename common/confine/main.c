@@ -28,7 +28,7 @@ constexpr int NOT_FOUND = 127;
  */
 static const uid_t first_uid = 0x70000000;
 
-ATL_NORETURN static void fail(int status, const char *action)
+[[noreturn]] static void fail(int status, const char *action)
 {
     (void)fprintf(stderr, "atoll-confine: %s: %s\n", action, strerror(errno));
     _exit(status);
@@ -49,7 +49,7 @@ static char **read_options(char **words, struct atl_confine_grants *grants)
     return words;
 }
 
-ATL_NORETURN static void start_program(char **command, pid_t parent, int socket)
+[[noreturn]] static void start_program(char **command, pid_t parent, int socket)
 {
     sigset_t none;
     (void)sigemptyset(&none);
@@ -86,7 +86,7 @@ static int serve(pid_t program, int listener, int signals, struct atl_confine_gr
     }
 }
 
-ATL_NORETURN static void end_alike(int status)
+[[noreturn]] static void end_alike(int status)
 {
     if (WIFSIGNALED(status)) {
         sigset_t none;

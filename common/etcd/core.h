@@ -46,8 +46,8 @@ constexpr int ATL_ETCD_EVENTS_MAX = 1 << 20; /* per response, including all frag
 void atl_etcd_events_init(struct atl_etcd_events *events, int64_t seen);
 void atl_etcd_events_done(struct atl_etcd_events *events);
 /* Takes ownership of a response's events. Errors: ATL_E_INVALID malformed response; ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code atl_etcd_events_add(struct atl_etcd_events *events, Etcd__WatchResponse *answer,
-                                                 struct atl_error *err);
+enum atl_code atl_etcd_events_add(struct atl_etcd_events *events, Etcd__WatchResponse *answer,
+                                  struct atl_error *err);
 /* The events of the next whole revision, borrowed until the next call; 0: none. */
 size_t atl_etcd_events_next(struct atl_etcd_events *events, Etcd__Event *const **ret_events);
 

@@ -29,8 +29,8 @@ void atl_grpc_reader_done(struct atl_grpc_reader *reader);
  *
  * Errors: ATL_E_LIMIT longer than max; ATL_E_INVALID the message is compressed.
  */
-ATL_MUST_CHECK enum atl_code atl_grpc_reader_take(struct atl_grpc_reader *reader, const uint8_t *bytes,
-                                                  size_t size, size_t *ret_taken, struct atl_error *err);
+enum atl_code atl_grpc_reader_take(struct atl_grpc_reader *reader, const uint8_t *bytes, size_t size,
+                                   size_t *ret_taken, struct atl_error *err);
 void atl_grpc_reader_next(struct atl_grpc_reader *reader);
 /* True if the reader is in the middle of a message. */
 bool atl_grpc_reader_within(const struct atl_grpc_reader *reader);

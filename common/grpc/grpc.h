@@ -59,8 +59,8 @@ struct atl_grpc_options {
 };
 
 /* Creates a channel and starts connecting. Errors: ATL_E_INVALID an endpoint is not ADDRESS:PORT. */
-ATL_MUST_CHECK enum atl_code atl_grpc_new(const struct atl_grpc_options *options,
-                                          struct atl_grpc **ret_channel, struct atl_error *err);
+enum atl_code atl_grpc_new(const struct atl_grpc_options *options, struct atl_grpc **ret_channel,
+                           struct atl_error *err);
 /* Calls that are open end without a callback. NULL is fine. */
 void atl_grpc_free(struct atl_grpc **channel);
 
@@ -70,8 +70,8 @@ const char *atl_grpc_endpoint(const struct atl_grpc *channel);
 /* Switches to the next endpoint. Open calls continue on the old connection for up to five seconds. */
 void atl_grpc_rotate(struct atl_grpc *channel);
 /* Replaces the endpoints. Keeps the connection if its endpoint is still listed. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code atl_grpc_set_endpoints(struct atl_grpc *channel, const char *const *endpoints,
-                                                    size_t count, struct atl_error *err);
+enum atl_code atl_grpc_set_endpoints(struct atl_grpc *channel, const char *const *endpoints, size_t count,
+                                     struct atl_error *err);
 
 struct atl_grpc_metadata {
     const char *name; /* lower case */

@@ -131,8 +131,8 @@ void atl_grpc_conn_flush_soon(struct atl_grpc_conn *conn);
 void atl_grpc_conn_probe(struct atl_grpc_conn *conn, atl_ns since);
 
 /* tls.c. Errors: ATL_E_IO cannot read a file; ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code atl_grpc_tls_new(const struct atl_grpc_tls *tls, const char *host, int fd,
-                                              SSL **ret_ssl, struct atl_error *err);
+enum atl_code atl_grpc_tls_new(const struct atl_grpc_tls *tls, const char *host, int fd, SSL **ret_ssl,
+                               struct atl_error *err);
 /* The first error of OpenSSL's queue as a sentence; empties the queue. */
 void atl_grpc_tls_why(const SSL *ssl, char *text, size_t size);
 

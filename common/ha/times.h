@@ -42,7 +42,7 @@ struct atl_ha_times {
 struct atl_ha_times atl_ha_times_of(uint32_t tick_ms);
 
 /* Checks that the timeouts are consistent. Errors: ATL_E_INVALID, naming the wrong one. */
-ATL_MUST_CHECK enum atl_code atl_ha_times_check(const struct atl_ha_times *times, struct atl_error *err);
+enum atl_code atl_ha_times_check(const struct atl_ha_times *times, struct atl_error *err);
 
 /* Returns how long to wait before taking over a lock, given the timeouts that its holder announced. */
 uint64_t atl_ha_lease_wait(uint32_t feed_horizon_ms, uint32_t watchdog_ms, uint32_t margin_ms);

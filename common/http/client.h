@@ -102,8 +102,8 @@ struct atl_http_call {
  * its scheme or a header; ATL_E_LIMIT the answer is too large; ATL_E_DEADLINE; ATL_E_CANCELLED;
  * ATL_E_UNAVAILABLE any other failure; those of check_address and consume.
  */
-ATL_MUST_CHECK enum atl_code atl_http_send(struct atl_http_client *client, const struct atl_http_call *call,
-                                           struct atl_error *err);
+enum atl_code atl_http_send(struct atl_http_client *client, const struct atl_http_call *call,
+                            struct atl_error *err);
 
 /* These three describe the last call, also after a failure and during consume. All results are borrowed. */
 const struct atl_http_reply *atl_http_client_reply(const struct atl_http_client *client);
@@ -122,8 +122,8 @@ char *atl_http_resolve_url(const char *base, const char *location, struct atl_ar
 /* --- a connection for another protocol, such as a WebSocket --- */
 
 /* Connects to the URL's server, and sends nothing. ret_fd is for poll(). Errors: as atl_http_send(). */
-ATL_MUST_CHECK enum atl_code atl_http_connect(struct atl_http_client *client, const char *url, int *ret_fd,
-                                              struct atl_error *err);
+enum atl_code atl_http_connect(struct atl_http_client *client, const char *url, int *ret_fd,
+                               struct atl_error *err);
 /* These two never block. They return the number of bytes, which may be 0, or -1 at the connection's end. */
 ssize_t atl_http_write(struct atl_http_client *client, const void *bytes, size_t size);
 ssize_t atl_http_read(struct atl_http_client *client, void *bytes, size_t size);
@@ -139,7 +139,7 @@ struct atl_http_mail {
     const char *text;
 };
 /* Errors: as atl_http_send(). */
-ATL_MUST_CHECK enum atl_code atl_http_send_mail(struct atl_http_client *client,
-                                                const struct atl_http_mail *mail, struct atl_error *err);
+enum atl_code atl_http_send_mail(struct atl_http_client *client, const struct atl_http_mail *mail,
+                                 struct atl_error *err);
 
 #endif

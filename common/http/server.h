@@ -138,9 +138,8 @@ struct atl_http_server *atl_http_server_new(const struct atl_http_server_options
 
 /* New connections get this certificate chain and key. After an error, the former certificate stays in use.
  * Errors: those of atl_tls_load_certificate(). */
-ATL_MUST_CHECK enum atl_code atl_http_server_load_certificate(struct atl_http_server *http,
-                                                              const char *cert_file, const char *key_file,
-                                                              struct atl_error *err);
+enum atl_code atl_http_server_load_certificate(struct atl_http_server *http, const char *cert_file,
+                                               const char *key_file, struct atl_error *err);
 /* Writes the chain and the key in use as PEM. Returns false if writing fails. */
 bool atl_http_server_write_certificate(const struct atl_http_server *http, FILE *file);
 
@@ -149,8 +148,8 @@ bool atl_http_server_write_certificate(const struct atl_http_server *http, FILE 
  * bound port (useful for port 0) and may be NULL. Errors: ATL_E_INVALID malformed address; ATL_E_IO the
  * address is in use or not local.
  */
-ATL_MUST_CHECK enum atl_code atl_http_server_listen(struct atl_http_server *http, const char *address,
-                                                    uint16_t *ret_port, struct atl_error *err);
+enum atl_code atl_http_server_listen(struct atl_http_server *http, const char *address, uint16_t *ret_port,
+                                     struct atl_error *err);
 
 /* These two take a socket that another process has opened: one that listens, or one that is connected. */
 void atl_http_server_take_listener(struct atl_http_server *http, int fd);
@@ -166,8 +165,8 @@ void atl_http_server_ping(struct atl_http_server *http);
 void atl_http_server_disconnect(struct atl_http_server *http);
 
 /* Like atl_http_server_listen(), for another protocol. Returns the non-blocking socket. */
-ATL_MUST_CHECK enum atl_code atl_http_socket_listen(const char *address, int *ret_fd, uint16_t *ret_port,
-                                                    struct atl_error *err);
+enum atl_code atl_http_socket_listen(const char *address, int *ret_fd, uint16_t *ret_port,
+                                     struct atl_error *err);
 
 /*
  * For a clean stop: stops accepting, closes idle connections, and runs the loop until all requests are
@@ -194,8 +193,8 @@ void atl_http_request_resume(struct atl_http_request *request);
  * Sets how much of a pool the request holds. Returns false and changes nothing if that exceeds the client's
  * share. The answer releases the amount.
  */
-ATL_MUST_CHECK bool atl_http_request_hold(struct atl_http_request *request, enum atl_http_pool pool,
-                                          size_t amount);
+[[nodiscard]] bool atl_http_request_hold(struct atl_http_request *request, enum atl_http_pool pool,
+                                         size_t amount);
 void atl_http_request_release(struct atl_http_request *request, enum atl_http_pool pool);
 /* True if a large answer would only wait behind others that are unread or not compressed yet. */
 bool atl_http_request_is_congested(const struct atl_http_request *request);
@@ -216,9 +215,9 @@ void atl_http_request_reply(struct atl_http_request *request, const struct atl_h
  *
  * Returns false if the answer is already complete, as for HEAD. The request then belongs to the server.
  */
-ATL_MUST_CHECK bool atl_http_request_open(struct atl_http_request *request,
-                                          const struct atl_http_answer *answer,
-                                          const struct atl_http_answer_writer *writer);
+[[nodiscard]] bool atl_http_request_open(struct atl_http_request *request,
+                                         const struct atl_http_answer *answer,
+                                         const struct atl_http_answer_writer *writer);
 /*
  * Copies a piece of a streamed answer to its queue, and calls no callback. The handler bounds the queue with
  * atl_http_request_unsent(). Returns false and writes nothing if the queue is not empty and the client has

@@ -12,7 +12,7 @@ constexpr int ATL_XML_MAX_BYTES = 8 << 20;
  * entity expands and no other file is read. The tree lives in the arena. Errors: ATL_E_INVALID, with the
  * line.
  */
-ATL_MUST_CHECK enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *arena,
-                                          const struct atl_xml **ret_top, struct atl_error *err);
+enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *arena,
+                           const struct atl_xml **ret_top, struct atl_error *err);
 
 #endif

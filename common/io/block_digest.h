@@ -24,8 +24,8 @@ struct atl_block_reader {
 void atl_block_reader_init(struct atl_block_reader *reader, int fd, size_t block_bytes);
 void atl_block_reader_done(struct atl_block_reader *reader);
 /* Call it with ascending numbers. Returns false with errno after an error. */
-ATL_MUST_CHECK bool atl_block_read(struct atl_block_reader *reader, uint64_t number,
-                                   struct atl_block_digest *ret_digest);
+[[nodiscard]] bool atl_block_read(struct atl_block_reader *reader, uint64_t number,
+                                  struct atl_block_digest *ret_digest);
 
 /* size is not 0. */
 bool atl_block_is_zero(const uint8_t *bytes, size_t size);

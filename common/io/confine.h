@@ -29,6 +29,6 @@ const char *atl_confine_program(struct atl_arena *arena);
 const char *atl_confine_option(const char *format, bool is_written);
 
 /* Grants a file to a running program, at once. Sets errno if it fails. */
-ATL_MUST_CHECK bool atl_confine_grant(int socket, const char *option, const char *path);
+[[nodiscard]] bool atl_confine_grant(int socket, const char *option, const char *path);
 
 #endif

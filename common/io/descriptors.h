@@ -14,12 +14,12 @@ struct atl_descriptors {
 };
 
 /* Sends all bytes with one call. The descriptors stay open. Sets errno if it fails. */
-ATL_MUST_CHECK bool atl_descriptors_send(int socket, const void *bytes, size_t size, const int *fds,
-                                         size_t count);
+[[nodiscard]] bool atl_descriptors_send(int socket, const void *bytes, size_t size, const int *fds,
+                                        size_t count);
 /* Like recv(). The caller closes the descriptors, also after a failure. Errors: EMSGSIZE a packet did not
  * fit. */
-ATL_MUST_CHECK ssize_t atl_descriptors_receive(int socket, void *bytes, size_t size,
-                                               struct atl_descriptors *ret_descriptors);
+[[nodiscard]] ssize_t atl_descriptors_receive(int socket, void *bytes, size_t size,
+                                              struct atl_descriptors *ret_descriptors);
 void atl_descriptors_close(struct atl_descriptors *descriptors);
 
 #endif

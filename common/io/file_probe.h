@@ -12,6 +12,6 @@
  * ATL_E_DEADLINE; ATL_E_IO the child process could not be started. The function kills a child that hangs and
  * does not wait for it, so use the function only in a short-lived program.
  */
-ATL_MUST_CHECK enum atl_code atl_file_probe_wait(const char *path, atl_ns timeout);
+enum atl_code atl_file_probe_wait(const char *path, atl_ns timeout);
 
 #endif

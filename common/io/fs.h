@@ -17,8 +17,8 @@ void atl_close_ptr(const int *fd);
 #define ATL_CLOSE_AT_EXIT ATL_CLEANUP(atl_close_ptr)
 
 /* Reads until the buffer is full or the file ends. Returns the number of bytes, or -1. */
-ATL_MUST_CHECK ssize_t atl_read_all(int fd, void *bytes, size_t size);
-ATL_MUST_CHECK bool atl_write_all(int fd, const void *bytes, size_t size);
+[[nodiscard]] ssize_t atl_read_all(int fd, void *bytes, size_t size);
+[[nodiscard]] bool atl_write_all(int fd, const void *bytes, size_t size);
 
 struct atl_fs_read_options {
     const int *folder_fd; /* base of a relative path; NULL: the working folder */
@@ -32,14 +32,13 @@ struct atl_fs_read_options {
  *
  * Errors: ATL_E_ABSENT no such file; ATL_E_LIMIT more than max_bytes; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_fs_read(const char *path, size_t max_bytes,
-                                         const struct atl_fs_read_options *options, struct atl_buf *content,
-                                         struct atl_error *err);
+enum atl_code atl_fs_read(const char *path, size_t max_bytes, const struct atl_fs_read_options *options,
+                          struct atl_buf *content, struct atl_error *err);
 /* Like atl_fs_read(), into an array of `size` bytes including the NUL. The text is empty on failure. */
 enum atl_code atl_fs_read_text(const char *path, char *text, size_t size,
                                const struct atl_fs_read_options *options, struct atl_error *err);
 /* Like atl_fs_read(), for the rest of an open file. */
-ATL_MUST_CHECK bool atl_fs_read_fd(int fd, size_t max_bytes, struct atl_buf *content);
+[[nodiscard]] bool atl_fs_read_fd(int fd, size_t max_bytes, struct atl_buf *content);
 
 /*
  * Bulk copies bypass the page cache. That saves a copy of the data, and does not displace the guests' data.
@@ -48,7 +47,7 @@ ATL_MUST_CHECK bool atl_fs_read_fd(int fd, size_t max_bytes, struct atl_buf *con
  */
 constexpr int ATL_FS_ALIGNMENT = 4096;
 void atl_fs_bypass_cache(int fd); /* does nothing if the file system cannot */
-ATL_MUST_CHECK bool atl_fs_write_at(int fd, uint64_t offset, const void *bytes, size_t size);
+[[nodiscard]] bool atl_fs_write_at(int fd, uint64_t offset, const void *bytes, size_t size);
 /* Empties the buffer, and gives it aligned room for `size` bytes. */
 void atl_fs_align_buffer(struct atl_buf *buf, size_t size);
 /*
@@ -65,8 +64,8 @@ struct atl_fs_write_options {
 };
 
 /* Writes the file in place, which is not atomic. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code atl_fs_write(const char *path, const void *bytes, size_t size,
-                                          const struct atl_fs_write_options *options, struct atl_error *err);
+enum atl_code atl_fs_write(const char *path, const void *bytes, size_t size,
+                           const struct atl_fs_write_options *options, struct atl_error *err);
 
 struct atl_fs_replace_options {
     const int *folder_fd;  /* base of relative paths; NULL: the working folder */
@@ -85,8 +84,7 @@ struct atl_fs_replace_options {
  *
  * Errors: ATL_E_IO; the temporary file is removed.
  */
-ATL_MUST_CHECK enum atl_code atl_fs_replace(const char *path, const void *bytes, size_t size,
-                                            const struct atl_fs_replace_options *options,
-                                            struct atl_error *err);
+enum atl_code atl_fs_replace(const char *path, const void *bytes, size_t size,
+                             const struct atl_fs_replace_options *options, struct atl_error *err);
 
 #endif

@@ -13,8 +13,7 @@ const char *atl_handover_path(const char *run_dir, const char *service, const ch
  * Waits up to 30 s for root's descriptor. The caller closes both results. The connection becomes readable
  * when the command ends. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_handover_accept(const char *path, int *ret_connection, int *ret_fd,
-                                                 struct atl_error *err);
+enum atl_code atl_handover_accept(const char *path, int *ret_connection, int *ret_fd, struct atl_error *err);
 
 /* Returns the connection, or -1 while the task does not listen. */
 int atl_handover_send(const char *path, int fd);

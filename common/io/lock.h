@@ -22,8 +22,7 @@ void atl_lock_release(int fd);
  * Opens or creates a private file, and locks it exclusively. The caller closes it.
  * Errors: ATL_E_IO; ATL_E_CONFLICT the wait is over, without a text, because the caller knows the holder.
  */
-ATL_MUST_CHECK enum atl_code atl_lock_file(const char *path, struct atl_wait wait, int *ret_fd,
-                                           struct atl_error *err);
+enum atl_code atl_lock_file(const char *path, struct atl_wait wait, int *ret_fd, struct atl_error *err);
 
 /* The same for a file that its holder may remove. Returns the descriptor, or -1. It blocks if `waits`. */
 int atl_lock_removable(const char *path, bool waits);

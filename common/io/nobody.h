@@ -7,8 +7,8 @@
 #include "pure/base/base.h"
 
 /* Makes this process the user nobody, without capabilities, for good. Sets errno if it fails. */
-ATL_MUST_CHECK bool atl_become_nobody(void);
+[[nodiscard]] bool atl_become_nobody(void);
 /* The same for another id, which also becomes the only group. */
-ATL_MUST_CHECK bool atl_become_user(uid_t id);
+[[nodiscard]] bool atl_become_user(uid_t id);
 
 #endif

@@ -41,8 +41,7 @@ struct atl_pool *atl_pool_new(const struct atl_pool_options *options);
 bool atl_pool_free(struct atl_pool **pool);
 
 /* Errors: ATL_E_UNAVAILABLE the queue is full, or no thread starts; the caller still owns the job. */
-ATL_MUST_CHECK enum atl_code atl_pool_add(struct atl_pool *pool, struct atl_pool_job *pool_job,
-                                          struct atl_error *err);
+enum atl_code atl_pool_add(struct atl_pool *pool, struct atl_pool_job *pool_job, struct atl_error *err);
 
 /* For an owner without a loop. The descriptor is readable when a job has finished. */
 int atl_pool_fd(const struct atl_pool *pool);

@@ -62,10 +62,9 @@ struct atl_process_options {
  * child exits, the rest of its group is killed.
  * Errors: ATL_E_ABSENT no such program; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_process_start(struct atl_loop *loop,
-                                               const struct atl_process_options *options, atl_process_fn *fn,
-                                               void *user, struct atl_process **ret_process,
-                                               struct atl_error *err);
+enum atl_code atl_process_start(struct atl_loop *loop, const struct atl_process_options *options,
+                                atl_process_fn *fn, void *user, struct atl_process **ret_process,
+                                struct atl_error *err);
 pid_t atl_process_pid(const struct atl_process *process);
 /* Replaces the callback and the `user` of atl_process_start(). */
 void atl_process_set_callback(struct atl_process *process, atl_process_fn *fn, void *user);
@@ -80,8 +79,8 @@ void atl_process_free(struct atl_process *process);
 void atl_process_detach(struct atl_process **process);
 
 /* Like atl_process_start(), but blocks until fn has been called. For workers, threads and tools. */
-ATL_MUST_CHECK enum atl_code atl_process_wait(const struct atl_process_options *options, atl_process_fn *fn,
-                                              void *user, struct atl_error *err);
+enum atl_code atl_process_wait(const struct atl_process_options *options, atl_process_fn *fn, void *user,
+                               struct atl_error *err);
 
 /*
  * For workers and tools: runs the process and waits. Appends its output to the buffers, which may be NULL.
@@ -89,9 +88,8 @@ ATL_MUST_CHECK enum atl_code atl_process_wait(const struct atl_process_options *
  * of its stderr).
  */
 struct atl_buf;
-ATL_MUST_CHECK enum atl_code atl_process_run(const struct atl_process_options *options,
-                                             struct atl_buf *output, struct atl_buf *errors,
-                                             struct atl_error *err);
+enum atl_code atl_process_run(const struct atl_process_options *options, struct atl_buf *output,
+                              struct atl_buf *errors, struct atl_error *err);
 
 /*
  * Returns the start time of a process in clock ticks since boot, which detects a reused pid. Returns 0 if

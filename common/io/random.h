@@ -6,7 +6,7 @@
 
 /* Fills the whole buffer, or returns false and sets errno. Blocks only early in the boot, until the kernel's
  * generator is seeded. Thread-safe. */
-ATL_MUST_CHECK bool atl_random_bytes(void *bytes, size_t size);
+[[nodiscard]] bool atl_random_bytes(void *bytes, size_t size);
 /* For callers that cannot report an error: aborts the program on failure. */
 void atl_random_bytes_or_abort(void *bytes, size_t size);
 

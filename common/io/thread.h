@@ -9,7 +9,7 @@
 typedef void *atl_thread_fn(void *user);
 
 /* Returns 0 or an errno value. */
-ATL_MUST_CHECK int atl_thread_start(pthread_t *ret_thread, atl_thread_fn *fn, void *user);
+[[nodiscard]] int atl_thread_start(pthread_t *ret_thread, atl_thread_fn *fn, void *user);
 
 constexpr int ATL_THREADS_MAX = 128;
 

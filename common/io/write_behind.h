@@ -19,6 +19,6 @@ struct atl_write_behind {
 /* Acts only on ext4, where the gain was measured. The folder must stay open until the stop. */
 void atl_write_behind_start(struct atl_write_behind *behind, int folder);
 /* Returns 0, or the errno of a failed sync. A later sync may not report that failure again. */
-ATL_MUST_CHECK int atl_write_behind_stop(struct atl_write_behind *behind);
+[[nodiscard]] int atl_write_behind_stop(struct atl_write_behind *behind);
 
 #endif

@@ -34,21 +34,21 @@ void atl_peer_param(struct atl_peer *peer, const char *name, const char *value);
  * Errors: ATL_E_UNAVAILABLE unreachable; ATL_E_DENIED wrong certificate; ATL_E_STATE any other failure, with
  * the peer's message.
  */
-ATL_MUST_CHECK enum atl_code atl_peer_post(struct atl_peer *peer, const char *path,
-                                           struct json_object **ret_data, struct atl_error *err);
+enum atl_code atl_peer_post(struct atl_peer *peer, const char *path, struct json_object **ret_data,
+                            struct atl_error *err);
 /* Like atl_peer_post(), with the parameters in the query. */
-ATL_MUST_CHECK enum atl_code atl_peer_get(struct atl_peer *peer, const char *path,
-                                          struct json_object **ret_data, struct atl_error *err);
+enum atl_code atl_peer_get(struct atl_peer *peer, const char *path, struct json_object **ret_data,
+                           struct atl_error *err);
 /* Like these two, with any method. The data may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const char *path,
-                                           struct json_object **ret_data, struct atl_error *err);
+enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const char *path,
+                            struct json_object **ret_data, struct atl_error *err);
 /*
  * Calls a method of the contract that has a path. The reply is read leniently (pure/codec/remote.h), into the
  * arena. Errors: see atl_peer_post() and atl_remote_request_write().
  */
-ATL_MUST_CHECK enum atl_code atl_peer_call_method(struct atl_peer *peer, const struct atl_rpc *rpc,
-                                                  const ProtobufCMessage *input, struct atl_arena *arena,
-                                                  const ProtobufCMessage **ret_output, struct atl_error *err);
+enum atl_code atl_peer_call_method(struct atl_peer *peer, const struct atl_rpc *rpc,
+                                   const ProtobufCMessage *input, struct atl_arena *arena,
+                                   const ProtobufCMessage **ret_output, struct atl_error *err);
 /* Returns whether the last answer names this parameter as wrong or unknown. */
 bool atl_peer_refused(const struct atl_peer *peer, const char *param);
 /* Returns the fingerprint that the peer has last shown, or "". */
@@ -61,8 +61,8 @@ const char *atl_peer_address(const struct atl_peer *peer);
 /* Authenticates all later requests with this value of the header Authorization. */
 void atl_peer_authorize(struct atl_peer *peer, const char *value);
 /* Authenticates all later requests as this user. Errors: see atl_peer_post(). */
-ATL_MUST_CHECK enum atl_code atl_peer_login(struct atl_peer *peer, const char *user, const char *password,
-                                            struct atl_error *err);
+enum atl_code atl_peer_login(struct atl_peer *peer, const char *user, const char *password,
+                             struct atl_error *err);
 
 /* --- the JSON API of another program; `endpoint` is then its URL, with http or https --- */
 
@@ -75,8 +75,8 @@ struct atl_peer_request {
     const char *body; /* or NULL */
 };
 /* Appends the answer, whatever its status is. Errors: ATL_E_UNAVAILABLE; ATL_E_DENIED wrong certificate. */
-ATL_MUST_CHECK enum atl_code atl_peer_send(struct atl_peer *peer, const struct atl_peer_request *request,
-                                           long *ret_status, struct atl_buf *answer, struct atl_error *err);
+enum atl_code atl_peer_send(struct atl_peer *peer, const struct atl_peer_request *request, long *ret_status,
+                            struct atl_buf *answer, struct atl_error *err);
 
 /* Returns a string field of the answer, or NULL. */
 const char *atl_peer_text(struct json_object *data, const char *name);

@@ -104,7 +104,7 @@ static enum atl_code use_answer(struct call *call, const Atoll__Bus__V1__Oneshot
     if (output == NULL)
         return fail_invalid_answer(call, err);
     if (call->request != NULL)
-        atl_request_reply(call->request, output);
+        (void)atl_request_reply(call->request, output);
     else
         call->done(output, &(const struct atl_error){0}, call->user);
     return ATL_OK;

@@ -17,8 +17,7 @@ struct atl_notification {
 /* For a service. Takes another node's agent if the own one is down, and logs a failure. */
 void atl_notification_send(struct atl_bus *bus, const struct atl_notification *notification);
 /* For a task. Blocks until the message is in the queue. */
-ATL_MUST_CHECK enum atl_code atl_notification_send_wait(struct atl_bus *bus,
-                                                        const struct atl_notification *notification,
-                                                        struct atl_error *err);
+enum atl_code atl_notification_send_wait(struct atl_bus *bus, const struct atl_notification *notification,
+                                         struct atl_error *err);
 
 #endif

@@ -69,20 +69,18 @@ void atl_oneshot_warn(struct atl_oneshot *call, const char *text);
 /* --- other services and the tree. These functions block. --- */
 
 /* Returns the program's bus, and opens it at the first use. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_bus(struct atl_oneshot *call, struct atl_bus **ret_bus,
-                                             struct atl_error *err);
+enum atl_code atl_oneshot_bus(struct atl_oneshot *call, struct atl_bus **ret_bus, struct atl_error *err);
 /* Returns the resident service's last copy of the directory of nodes. It is empty on a single node. */
 const struct atl_directory *atl_oneshot_directory(struct atl_oneshot *call);
 /* Lets the bus reach other nodes. Not for tasks, which can always reach them. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_join_cluster(struct atl_oneshot *call, struct atl_error *err);
+enum atl_code atl_oneshot_join_cluster(struct atl_oneshot *call, struct atl_error *err);
 /* Calls a service of this node. ret_output may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_call(struct atl_oneshot *call, const struct atl_rpc *rpc,
-                                              const ProtobufCMessage *input, const void **ret_output,
-                                              struct atl_error *err);
+enum atl_code atl_oneshot_call(struct atl_oneshot *call, const struct atl_rpc *rpc,
+                               const ProtobufCMessage *input, const void **ret_output, struct atl_error *err);
 /* Calls a service of any node. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_call_node(struct atl_oneshot *call, const char *node,
-                                                   const struct atl_rpc *rpc, const ProtobufCMessage *input,
-                                                   const void **ret_output, struct atl_error *err);
+enum atl_code atl_oneshot_call_node(struct atl_oneshot *call, const char *node, const struct atl_rpc *rpc,
+                                    const ProtobufCMessage *input, const void **ret_output,
+                                    struct atl_error *err);
 struct atl_oneshot_passed {
     const struct atl_rpc *rpc;
     const ProtobufCMessage *input;
@@ -92,30 +90,26 @@ struct atl_oneshot_passed {
     atl_ns deadline;  /* 0: that of the method */
 };
 /* Calls through config-store, for a worker with its own user. ret_output may be NULL. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_pass(struct atl_oneshot *call,
-                                              const struct atl_oneshot_passed *passed,
-                                              struct atl_arena *arena, const ProtobufCMessage **ret_output,
-                                              struct atl_error *err);
+enum atl_code atl_oneshot_pass(struct atl_oneshot *call, const struct atl_oneshot_passed *passed,
+                               struct atl_arena *arena, const ProtobufCMessage **ret_output,
+                               struct atl_error *err);
 /* Reads a file of the tree. A missing file is empty and has the revision zero. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_read(struct atl_oneshot *call, const char *path,
-                                              struct atl_file *ret_file, struct atl_error *err);
+enum atl_code atl_oneshot_read(struct atl_oneshot *call, const char *path, struct atl_file *ret_file,
+                               struct atl_error *err);
 bool atl_oneshot_is_absent(const struct atl_file *file);
 /* Returns the files below the prefix, sorted by path. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_list(struct atl_oneshot *call, const char *prefix,
-                                              struct atl_file **ret_files, size_t *ret_count,
-                                              struct atl_error *err);
+enum atl_code atl_oneshot_list(struct atl_oneshot *call, const char *prefix, struct atl_file **ret_files,
+                               size_t *ret_count, struct atl_error *err);
 /* Replaces a file that must not have changed since it was read. text NULL deletes it. */
 void atl_oneshot_put(struct atl_txn *txn, const struct atl_file *file, const char *text);
 /* If this fails because a file has changed, the frame runs the method's `answer` again. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_commit(struct atl_oneshot *call, const struct atl_txn *txn,
-                                                struct atl_error *err);
+enum atl_code atl_oneshot_commit(struct atl_oneshot *call, const struct atl_txn *txn, struct atl_error *err);
 /* Commits one atl_oneshot_put(). */
-ATL_MUST_CHECK enum atl_code atl_oneshot_write(struct atl_oneshot *call, const struct atl_file *file,
-                                               const char *text, struct atl_error *err);
+enum atl_code atl_oneshot_write(struct atl_oneshot *call, const struct atl_file *file, const char *text,
+                                struct atl_error *err);
 /* Stores the packed message if it differs from the file, and updates `file`. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_write_message(struct atl_oneshot *call, struct atl_file *file,
-                                                       const ProtobufCMessage *message,
-                                                       struct atl_error *err);
+enum atl_code atl_oneshot_write_message(struct atl_oneshot *call, struct atl_file *file,
+                                        const ProtobufCMessage *message, struct atl_error *err);
 
 /* --- the tables of methods --- */
 

@@ -24,20 +24,14 @@ struct atl_worker_exchange {
  * Sends the line, and waits for the reply as long as the worker reports progress.
  * Errors: those of the reply; ATL_E_UNAVAILABLE the worker is down; ATL_E_DEADLINE it is silent.
  */
-ATL_MUST_CHECK enum atl_code atl_worker_send(const struct atl_worker_exchange *exchange,
-                                             struct atl_arena *arena,
-                                             Atoll__Storage__V1__WorkerReply **ret_reply,
-                                             struct atl_error *err);
+enum atl_code atl_worker_send(const struct atl_worker_exchange *exchange, struct atl_arena *arena,
+                              Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err);
 
 /* The same for a job about Ceph. The report is empty after a failure. */
-ATL_MUST_CHECK enum atl_code atl_worker_send_ceph(const char *run_dir, Atoll__Ceph__V1__Job *job,
-                                                  struct atl_arena *arena,
-                                                  Atoll__Ceph__V1__Report **ret_report,
-                                                  struct atl_error *err);
+enum atl_code atl_worker_send_ceph(const char *run_dir, Atoll__Ceph__V1__Job *job, struct atl_arena *arena,
+                                   Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
 /* The same for a job about the node's disks. */
-ATL_MUST_CHECK enum atl_code atl_worker_send_disks(const char *run_dir, Atoll__Disk__V1__Job *job,
-                                                   struct atl_arena *arena,
-                                                   Atoll__Disk__V1__Report **ret_report,
-                                                   struct atl_error *err);
+enum atl_code atl_worker_send_disks(const char *run_dir, Atoll__Disk__V1__Job *job, struct atl_arena *arena,
+                                    Atoll__Disk__V1__Report **ret_report, struct atl_error *err);
 
 #endif

@@ -6,7 +6,7 @@
 #include "pure/formats/ip.h"
 
 /* Finds this node's first address in a network such as "10.1.0.0/24". Errors: ATL_E_INVALID; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code atl_stream_address_in(const char *network, char ret_address[ATL_IP_TEXT_MAX],
-                                                   struct atl_error *err);
+enum atl_code atl_stream_address_in(const char *network, char ret_address[ATL_IP_TEXT_MAX],
+                                    struct atl_error *err);
 
 #endif

@@ -17,8 +17,8 @@ struct atl_console {
  * Does not block. If another node cannot be reached, the socket gets EOF later.
  * Errors: ATL_E_UNAVAILABLE the session has ended; ATL_E_INVALID a bad offer; ATL_E_LIMIT no descriptors.
  */
-ATL_MUST_CHECK enum atl_code atl_console_connect(const Atoll__Console__V1__Offer *offer,
-                                                 struct atl_console *ret_console, struct atl_error *err);
+enum atl_code atl_console_connect(const Atoll__Console__V1__Offer *offer, struct atl_console *ret_console,
+                                  struct atl_error *err);
 /* After EOF: true if the session ended, false if the connection to its node broke. */
 bool atl_console_complete(const struct atl_console *console);
 void atl_console_done(struct atl_console *console);

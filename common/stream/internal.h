@@ -61,7 +61,7 @@ SSL_CTX *atl_stream_context(bool is_server);
 /* Fills err with the reason for a failure or a cancellation. */
 enum atl_code atl_stream_broke(struct atl_stream *stream, struct atl_error *err);
 /* Waits until fd has one of events. */
-ATL_MUST_CHECK enum atl_code atl_stream_poll(int fd, short events, const struct atl_stream_wait *wait,
-                                             struct atl_error *err);
+enum atl_code atl_stream_poll(int fd, short events, const struct atl_stream_wait *wait,
+                              struct atl_error *err);
 
 #endif

@@ -52,9 +52,8 @@ struct atl_stream_offer {
  */
 Atoll__Bus__V1__StreamOffer *atl_stream_offer_pack(const struct atl_stream_offer *offer,
                                                    struct atl_arena *arena);
-ATL_MUST_CHECK enum atl_code atl_stream_offer_unpack(const Atoll__Bus__V1__StreamOffer *message,
-                                                     struct atl_stream_offer *ret_offer,
-                                                     struct atl_error *err);
+enum atl_code atl_stream_offer_unpack(const Atoll__Bus__V1__StreamOffer *message,
+                                      struct atl_stream_offer *ret_offer, struct atl_error *err);
 
 /* --- both ends --- */
 
@@ -63,8 +62,8 @@ ATL_MUST_CHECK enum atl_code atl_stream_offer_unpack(const Atoll__Bus__V1__Strea
  * key and certificate. Does not block.
  * Errors: ATL_E_INVALID invalid address; ATL_E_LIMIT all ports are in use; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_stream_listen(const char *address, struct atl_stream_server **ret_server,
-                                               struct atl_stream_offer *ret_offer, struct atl_error *err);
+enum atl_code atl_stream_listen(const char *address, struct atl_stream_server **ret_server,
+                                struct atl_stream_offer *ret_offer, struct atl_error *err);
 void atl_stream_server_close(struct atl_stream_server **server); /* NULL is fine; streams stay */
 
 /*
@@ -72,19 +71,17 @@ void atl_stream_server_close(struct atl_stream_server **server); /* NULL is fine
  * concurrently, for at most five seconds each, so that a slow client does not block the rest.
  * Errors: ATL_E_DEADLINE; ATL_E_CANCELLED aborted; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_stream_accept(struct atl_stream_server *server, atl_ns deadline,
-                                               struct atl_stream **ret_stream,
-                                               char ret_channel[ATL_STREAM_CHANNEL_MAX + 1],
-                                               struct atl_error *err);
+enum atl_code atl_stream_accept(struct atl_stream_server *server, atl_ns deadline,
+                                struct atl_stream **ret_stream, char ret_channel[ATL_STREAM_CHANNEL_MAX + 1],
+                                struct atl_error *err);
 
 /*
  * Connects and authenticates.
  * Errors: ATL_E_UNAVAILABLE unreachable or disconnected; ATL_E_UNAUTHENTICATED wrong certificate or refused
  * token; ATL_E_DEADLINE; ATL_E_INVALID invalid offer or channel name.
  */
-ATL_MUST_CHECK enum atl_code atl_stream_connect(const struct atl_stream_offer *offer, const char *channel,
-                                                atl_ns deadline, struct atl_stream **ret_stream,
-                                                struct atl_error *err);
+enum atl_code atl_stream_connect(const struct atl_stream_offer *offer, const char *channel, atl_ns deadline,
+                                 struct atl_stream **ret_stream, struct atl_error *err);
 
 /*
  * Cancellable variants of accept and connect. `stop` is an eventfd, or -1. Once it is readable, these
@@ -94,14 +91,12 @@ struct atl_stream_wait {
     atl_ns deadline;
     int stop;
 };
-ATL_MUST_CHECK enum atl_code atl_stream_accept_until(struct atl_stream_server *server,
-                                                     const struct atl_stream_wait *wait,
-                                                     struct atl_stream **ret_stream,
-                                                     char ret_channel[ATL_STREAM_CHANNEL_MAX + 1],
-                                                     struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_stream_connect_until(const struct atl_stream_offer *offer,
-                                                      const char *channel, const struct atl_stream_wait *wait,
-                                                      struct atl_stream **ret_stream, struct atl_error *err);
+enum atl_code atl_stream_accept_until(struct atl_stream_server *server, const struct atl_stream_wait *wait,
+                                      struct atl_stream **ret_stream,
+                                      char ret_channel[ATL_STREAM_CHANNEL_MAX + 1], struct atl_error *err);
+enum atl_code atl_stream_connect_until(const struct atl_stream_offer *offer, const char *channel,
+                                       const struct atl_stream_wait *wait, struct atl_stream **ret_stream,
+                                       struct atl_error *err);
 
 /* --- bytes --- */
 
@@ -110,17 +105,16 @@ ATL_MUST_CHECK enum atl_code atl_stream_connect_until(const struct atl_stream_of
  * atl_stream_finish() is an error.
  * Errors: ATL_E_UNAVAILABLE disconnected; ATL_E_DEADLINE; ATL_E_CANCELLED aborted.
  */
-ATL_MUST_CHECK enum atl_code atl_stream_read(struct atl_stream *stream, void *bytes, size_t size,
-                                             atl_ns deadline, size_t *ret_got, struct atl_error *err);
+enum atl_code atl_stream_read(struct atl_stream *stream, void *bytes, size_t size, atl_ns deadline,
+                              size_t *ret_got, struct atl_error *err);
 /* Reads exactly `size` bytes. An early end of the stream is ATL_E_UNAVAILABLE. */
-ATL_MUST_CHECK enum atl_code atl_stream_read_all(struct atl_stream *stream, void *bytes, size_t size,
-                                                 atl_ns deadline, struct atl_error *err);
+enum atl_code atl_stream_read_all(struct atl_stream *stream, void *bytes, size_t size, atl_ns deadline,
+                                  struct atl_error *err);
 /* Writes all. Errors: as atl_stream_read(). */
-ATL_MUST_CHECK enum atl_code atl_stream_write(struct atl_stream *stream, const void *bytes, size_t size,
-                                              atl_ns deadline, struct atl_error *err);
+enum atl_code atl_stream_write(struct atl_stream *stream, const void *bytes, size_t size, atl_ns deadline,
+                               struct atl_error *err);
 /* Closes the sending direction. Reading remains possible. */
-ATL_MUST_CHECK enum atl_code atl_stream_finish(struct atl_stream *stream, atl_ns deadline,
-                                               struct atl_error *err);
+enum atl_code atl_stream_finish(struct atl_stream *stream, atl_ns deadline, struct atl_error *err);
 
 /* Makes current and future waits fail with ATL_E_CANCELLED. Thread-safe while the object exists. */
 void atl_stream_abort(struct atl_stream *stream);
@@ -143,8 +137,8 @@ struct atl_stream_count {
  * the stream. Afterwards the stream can only be closed. fd is borrowed and made non-blocking. count may be
  * NULL. Errors: as atl_stream_read(); ATL_E_IO socket error.
  */
-ATL_MUST_CHECK enum atl_code atl_stream_pump(struct atl_stream *stream, int fd,
-                                             struct atl_stream_count *count, struct atl_error *err);
+enum atl_code atl_stream_pump(struct atl_stream *stream, int fd, struct atl_stream_count *count,
+                              struct atl_error *err);
 
 /*
  * A relay is a thread that opens a stream and pumps it, for use from a loop. The loop reads and writes the

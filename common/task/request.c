@@ -45,7 +45,7 @@ void atl_task_answer(struct atl_request *request, const char *upid)
 {
     auto reply = pb_task_task_ref();
     pb_task_task_ref_set_upid(&reply, upid);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void atl_task_reply(struct atl_tasks *tasks, struct atl_request *request, struct atl_task_start start)

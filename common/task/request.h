@@ -8,9 +8,9 @@
 const char *atl_task_owner(struct atl_request *request);
 
 /* Like atl_task_start(). The request supplies the request id, and the user if start.user is NULL. */
-ATL_MUST_CHECK enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *request,
-                                                struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
-                                                struct atl_error *err);
+enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *request,
+                                 struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
+                                 struct atl_error *err);
 void atl_task_answer(struct atl_request *request, const char *upid);
 /* Calls atl_task_start_for(), and answers with the UPID or the error. */
 void atl_task_reply(struct atl_tasks *tasks, struct atl_request *request, struct atl_task_start start);

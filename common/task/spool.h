@@ -9,13 +9,13 @@
 #include "task/task.h"
 
 /* Replaces a file atomically. `mode` is as for open(). */
-ATL_MUST_CHECK enum atl_code atl_spool_write(const char *dir, const char *name, const void *bytes,
-                                             size_t size, unsigned int mode, struct atl_error *err);
+enum atl_code atl_spool_write(const char *dir, const char *name, const void *bytes, size_t size,
+                              unsigned int mode, struct atl_error *err);
 /* Appends the file to buf. Returns false if it cannot be read or is larger than max_size. */
 bool atl_spool_read(const char *dir, const char *name, size_t max_size, struct atl_buf *buf);
 
-ATL_MUST_CHECK enum atl_code atl_spool_status_write(const char *dir, const struct atl_task_info *info,
-                                                    struct atl_error *err);
+enum atl_code atl_spool_status_write(const char *dir, const struct atl_task_info *info,
+                                     struct atl_error *err);
 /* Fills all fields except upid and parts. A task without a status is queued. Invalid lines are ignored. */
 void atl_spool_status_read(const char *dir, struct atl_task_info *info);
 /* For the fuzzer. */
@@ -44,8 +44,8 @@ void atl_spool_remove(const char *dir);
 const char *atl_spool_name(const char *path);
 
 /* secret_specs is that of struct atl_tasks_options. A failure leaves no folder. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code atl_spool_create(const struct atl_message *const *secret_specs, const char *dir,
-                                              const struct atl_task_start *start, struct atl_error *err);
+enum atl_code atl_spool_create(const struct atl_message *const *secret_specs, const char *dir,
+                               const struct atl_task_start *start, struct atl_error *err);
 /* The clean-up after a killed worker reads the specification later, but needs no secret. */
 void atl_spool_erase_secrets(const char *dir);
 
@@ -53,6 +53,6 @@ void atl_spool_erase_secrets(const char *dir);
  * Lets a worker with another user read the specification and write the log. Only the folder keeps others out.
  * Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_spool_share(const char *dir, struct atl_error *err);
+enum atl_code atl_spool_share(const char *dir, struct atl_error *err);
 
 #endif

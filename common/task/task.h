@@ -115,16 +115,16 @@ struct atl_task_start {
  * Opens or creates the spool. Adopts running tasks, marks dead ones as interrupted, and requeues waiting
  * ones. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_tasks_open(const struct atl_tasks_options *options,
-                                            struct atl_tasks **ret_tasks, struct atl_error *err);
+enum atl_code atl_tasks_open(const struct atl_tasks_options *options, struct atl_tasks **ret_tasks,
+                             struct atl_error *err);
 void atl_tasks_close(struct atl_tasks **tasks); /* workers keep running */
 /* True if the type is one of `delegating_types`. */
 bool atl_tasks_is_delegating(const struct atl_tasks *tasks, const char *type);
 
 /* Starts a task or queues it. ret_upid is terminated.
  * Errors: ATL_E_UNAVAILABLE the queue is full; ATL_E_INVALID a part does not fit a UPID; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code atl_task_start(struct atl_tasks *tasks, const struct atl_task_start *start,
-                                            char ret_upid[ATL_UPID_MAX], struct atl_error *err);
+enum atl_code atl_task_start(struct atl_tasks *tasks, const struct atl_task_start *start,
+                             char ret_upid[ATL_UPID_MAX], struct atl_error *err);
 
 /* Has the request with this id started a task already? */
 bool atl_task_known(const struct atl_tasks *tasks, const uint8_t *request_id);
@@ -188,13 +188,11 @@ bool atl_task_stopped(const struct atl_task *task); /* after SIGTERM: clean up a
  * use and freed with the task.
  */
 struct atl_loop *atl_task_loop(struct atl_task *task);
-ATL_MUST_CHECK enum atl_code atl_task_bus(struct atl_task *task, struct atl_bus **ret_bus,
-                                          struct atl_error *err);
+enum atl_code atl_task_bus(struct atl_task *task, struct atl_bus **ret_bus, struct atl_error *err);
 /* Like atl_bus_call_wait(), with the task's UPID. Fails with ATL_E_CANCELLED if the task is stopped. */
-ATL_MUST_CHECK enum atl_code atl_task_call(struct atl_task *task, const struct atl_rpc *rpc,
-                                           const ProtobufCMessage *input, atl_ns deadline,
-                                           struct atl_arena *arena, const ProtobufCMessage **ret_output,
-                                           struct atl_error *err);
+enum atl_code atl_task_call(struct atl_task *task, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                            atl_ns deadline, struct atl_arena *arena, const ProtobufCMessage **ret_output,
+                            struct atl_error *err);
 
 /* A call with more options. The task reaches other nodes with its agent's key. */
 struct atl_task_call {
@@ -205,16 +203,16 @@ struct atl_task_call {
     bool to_the_end;  /* continue even if the task is stopped; for clean-up calls */
     atl_ns patience;  /* how long to wait for a service that is down; 0: as the bus does */
 };
-ATL_MUST_CHECK enum atl_code atl_task_call_at(struct atl_task *task, const struct atl_task_call *call,
-                                              struct atl_arena *arena, const ProtobufCMessage **ret_output,
-                                              struct atl_error *err);
+enum atl_code atl_task_call_at(struct atl_task *task, const struct atl_task_call *call,
+                               struct atl_arena *arena, const ProtobufCMessage **ret_output,
+                               struct atl_error *err);
 
 /*
  * Atomically stores a small text in the task's folder, for the clean-up after a killed worker.
  * Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code atl_task_write_note(struct atl_task *task, const char *name, const char *text,
-                                                 struct atl_error *err);
+enum atl_code atl_task_write_note(struct atl_task *task, const char *name, const char *text,
+                                  struct atl_error *err);
 /* Returns a note of another task of this agent, in the arena, or "" if there is none. */
 const char *atl_task_read_note(const struct atl_task *task, const char *upid, const char *name,
                                struct atl_arena *arena);
@@ -236,8 +234,8 @@ void atl_task_list(struct atl_task_reader *reader, const struct atl_upid_filter 
                    size_t *ret_total);
 
 /* Errors: ATL_E_INVALID no UPID; ATL_E_ABSENT "no such task". */
-ATL_MUST_CHECK enum atl_code atl_task_status(struct atl_task_reader *reader, const char *upid,
-                                             struct atl_task_info *ret_info, struct atl_error *err);
+enum atl_code atl_task_status(struct atl_task_reader *reader, const char *upid,
+                              struct atl_task_info *ret_info, struct atl_error *err);
 
 /* Returns the folder of a task, which the caller frees; NULL if the task is in no spool. */
 char *atl_task_folder(const struct atl_task_reader *reader, const char *upid);
@@ -253,15 +251,13 @@ struct atl_task_log_part {
     size_t count;
     size_t total; /* current number of lines */
 };
-ATL_MUST_CHECK enum atl_code atl_task_read_log(struct atl_task_reader *reader, const char *upid,
-                                               struct atl_arena *arena, struct atl_task_log_part *part,
-                                               struct atl_error *err);
+enum atl_code atl_task_read_log(struct atl_task_reader *reader, const char *upid, struct atl_arena *arena,
+                                struct atl_task_log_part *part, struct atl_error *err);
 
 /*
  * Sends SIGTERM to the worker and its group, after checking that the pid was not reused. Stopping a finished
  * task succeeds. A queued task never starts.
  */
-ATL_MUST_CHECK enum atl_code atl_task_stop(struct atl_task_reader *reader, const char *upid,
-                                           struct atl_error *err);
+enum atl_code atl_task_stop(struct atl_task_reader *reader, const char *upid, struct atl_error *err);
 
 #endif

@@ -10,8 +10,8 @@
 #include "task/task.h"
 
 /* Like atl_tasks_open(), with the spool in `dir`. Its parent folder must exist. */
-ATL_MUST_CHECK enum atl_code atl_tasks_open_unlisted(const struct atl_tasks_options *options, const char *dir,
-                                                     struct atl_tasks **ret_tasks, struct atl_error *err);
+enum atl_code atl_tasks_open_unlisted(const struct atl_tasks_options *options, const char *dir,
+                                      struct atl_tasks **ret_tasks, struct atl_error *err);
 
 /* Finds the newest task with this type and id, and its folder (spool.h). Returns false if there is none. */
 bool atl_task_newest(const struct atl_tasks *tasks, const char *type, const char *id,

@@ -44,7 +44,7 @@ static inline void echo(struct atl_request *request, const ProtobufCMessage *inp
 {
     struct fixture *f = user;
     f->handled++;
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 static inline void count_cancel(struct atl_request *, void *user)
@@ -66,7 +66,7 @@ static inline void count(struct atl_request *request, const ProtobufCMessage *, 
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     output.has_sequence = 1;
     output.sequence = ++f->counted;
-    atl_request_reply(request, &output.base);
+    (void)atl_request_reply(request, &output.base);
 }
 
 static inline void reply_with_user(struct atl_request *request, const ProtobufCMessage *, void *)
@@ -75,7 +75,7 @@ static inline void reply_with_user(struct atl_request *request, const ProtobufCM
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     output.topic =
         atl_arena_strdup(atl_request_arena(request), principal->user != NULL ? principal->user : "-");
-    atl_request_reply(request, &output.base);
+    (void)atl_request_reply(request, &output.base);
 }
 
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */

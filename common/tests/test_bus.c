@@ -60,7 +60,7 @@ static void a_call_without_an_answer_ends_at_its_deadline_and_is_cancelled_there
     assert_true(f->sent);
     run_until(f, &f->cancelled, 1);
     assert_int_equal(atl_request_remaining(f->held[0]), 0);
-    atl_request_reply(f->held[0], &(Atoll__Bus__V1__Event)ATOLL__BUS__V1__EVENT__INIT.base);
+    (void)atl_request_reply(f->held[0], &(Atoll__Bus__V1__Event)ATOLL__BUS__V1__EVENT__INIT.base);
     run_for(f, 20 * ATL_MS);
     assert_int_equal(f->answers, 1);
 }
@@ -289,7 +289,7 @@ static void a_caller_with_too_many_requests_is_refused_and_others_are_not(void *
     assert_int_equal(f->code, ATL_OK);
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     for (size_t i = 0; i < f->held_count; i++)
-        atl_request_reply(f->held[i], &output.base);
+        (void)atl_request_reply(f->held[i], &output.base);
     run_until(f, &f->answers, 2 + ATL_BUS_SERVED_MAX);
     assert_int_equal(f->code, ATL_OK);
 }
@@ -327,7 +327,7 @@ static void a_retry_joins_the_request_that_is_being_served(void **state)
     run_for(f, 50 * ATL_MS);
     assert_int_equal(f->held_count, 1);
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
-    atl_request_reply(f->held[0], &output.base);
+    (void)atl_request_reply(f->held[0], &output.base);
     run_until(f, &f->answers, 2);
     atl_bus_close(&second);
 }
@@ -340,7 +340,7 @@ static void a_request_whose_caller_vanished_is_cancelled(void **state)
     atl_bus_close(&f->friend);
     run_until(f, &f->cancelled, 1);
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
-    atl_request_reply(f->held[0], &output.base); /* the caller has disconnected */
+    (void)atl_request_reply(f->held[0], &output.base); /* the caller has disconnected */
 }
 
 static void calls_made_for_a_request_end_with_it(void **state)
@@ -401,7 +401,7 @@ static void a_restart_fails_sent_calls_unless_they_are_idempotent(void **state)
     run_until(f, &f->held_count, 3); /* Steady was resent */
     assert_string_equal(atl_request_rpc(f->held[2])->name, "atoll.test.v1.Test.Steady");
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
-    atl_request_reply(f->held[2], &output.base);
+    (void)atl_request_reply(f->held[2], &output.base);
     run_until(f, &f->answers, 2);
     assert_int_equal(f->code, ATL_OK);
 }
@@ -443,7 +443,7 @@ static void warnings_come_with_the_answer_and_are_bounded(void **state)
         atl_request_warn(f->held[0], "two\nlines");
         atl_request_warn(f->held[1], "%-900d", i);
     }
-    atl_request_reply(f->held[0], &event.base);
+    (void)atl_request_reply(f->held[0], &event.base);
     run_until(f, &f->answers, 1);
     assert_int_equal(f->size, 1);
     assert_string_equal(f->text, "two?lines");

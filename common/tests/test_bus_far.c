@@ -34,7 +34,7 @@ struct service {
 
 static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 /* Counts the executed requests and publishes the count. */
@@ -45,7 +45,7 @@ static void count(struct atl_request *request, const ProtobufCMessage *, void *u
     output.has_sequence = 1;
     output.sequence = ++service->counted;
     atl_bus_publish(service->bus, "count/1", NULL);
-    atl_request_reply(request, &output.base);
+    (void)atl_request_reply(request, &output.base);
 }
 
 static void hold(struct atl_request *request, const ProtobufCMessage *, void *)

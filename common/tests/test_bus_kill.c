@@ -44,7 +44,7 @@ static struct atl_bus *open_bus(struct atl_loop *loop, const char *dir, const ch
 
 static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 static void hold(struct atl_request *, const ProtobufCMessage *, void *user)

@@ -183,7 +183,7 @@ static void a_handler_that_never_answers_is_answered_for(void **state)
     Atoll__Bus__V1__Event output = ATOLL__BUS__V1__EVENT__INIT;
     output.has_sequence = 1;
     output.sequence = 42;
-    atl_request_reply(f->held[0], &output.base); /* not sent, but remembered for a retry */
+    (void)atl_request_reply(f->held[0], &output.base); /* not sent, but remembered for a retry */
     header.sent_at_ns = atl_clock_boot();
     raw_send(&raw, &header, "");
     reply = raw_answer(f, &raw, &arena);

@@ -35,7 +35,7 @@ static void echo(struct atl_request *request, const ProtobufCMessage *input, voi
     f->handled++;
     (void)snprintf(f->from, sizeof f->from, "%s@%s", principal->service,
                    principal->node != NULL ? principal->node : "-");
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 static void count_cancel(struct atl_request *, void *user)

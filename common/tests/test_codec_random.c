@@ -330,7 +330,7 @@ static ProtobufCMessage *valid_message(struct maker *maker, const struct atl_mes
     for (;;) {
         struct atl_errors errors = {0};
         bool cleared = false;
-        (void)!atl_validate(table, message, &errors);
+        (void)atl_validate(table, message, &errors);
         for (size_t i = 0; i < errors.count; i++)
             cleared = atl_message_clear(table, message, errors.items[i].field) || cleared;
         if (!cleared)

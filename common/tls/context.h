@@ -25,11 +25,11 @@ SSL_CTX *atl_tls_context_new(const struct atl_tls_options *options);
  * Loads the own certificate chain and its key, both PEM without a passphrase.
  * Errors: ATL_E_DENIED this user may not read a file; ATL_E_IO any other failure.
  */
-ATL_MUST_CHECK enum atl_code atl_tls_load_certificate(SSL_CTX *context, const char *cert_file,
-                                                      const char *key_file, struct atl_error *err);
+enum atl_code atl_tls_load_certificate(SSL_CTX *context, const char *cert_file, const char *key_file,
+                                       struct atl_error *err);
 
 /* Sets the host name or IP address that the server's certificate must have. Returns false if it is neither.
  */
-ATL_MUST_CHECK bool atl_tls_expect_server(SSL *ssl, const char *name);
+[[nodiscard]] bool atl_tls_expect_server(SSL *ssl, const char *name);
 
 #endif

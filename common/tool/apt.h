@@ -6,25 +6,24 @@
 
 /* --- questions. Their answers are the programs' reports. Errors: see atl_tool_run(). --- */
 
-ATL_MUST_CHECK enum atl_code atl_apt_simulate_upgrade(struct atl_arena *arena, char **ret_report,
-                                                      struct atl_error *err);
+enum atl_code atl_apt_simulate_upgrade(struct atl_arena *arena, char **ret_report, struct atl_error *err);
 /* `packages` has NAME=VERSION, and ends with NULL. */
-ATL_MUST_CHECK enum atl_code atl_apt_show(const char *const *packages, struct atl_arena *arena,
-                                          char **ret_report, struct atl_error *err);
+enum atl_code atl_apt_show(const char *const *packages, struct atl_arena *arena, char **ret_report,
+                           struct atl_error *err);
 /* `package` is NAME or NAME=VERSION. */
-ATL_MUST_CHECK enum atl_code atl_apt_changelog(const char *package, struct atl_arena *arena,
-                                               char **ret_report, struct atl_error *err);
+enum atl_code atl_apt_changelog(const char *package, struct atl_arena *arena, char **ret_report,
+                                struct atl_error *err);
 /* Gives one record for each package that dpkg knows. `format` is as in dpkg-query(1). */
-ATL_MUST_CHECK enum atl_code atl_apt_list_installed(const char *format, struct atl_arena *arena,
-                                                    char **ret_report, struct atl_error *err);
+enum atl_code atl_apt_list_installed(const char *format, struct atl_arena *arena, char **ret_report,
+                                     struct atl_error *err);
 /* Gives a line for each path of a package. Errors: ATL_E_STATE it is not installed. */
-ATL_MUST_CHECK enum atl_code atl_apt_list_files(const char *package, struct atl_arena *arena,
-                                                char **ret_report, struct atl_error *err);
+enum atl_code atl_apt_list_files(const char *package, struct atl_arena *arena, char **ret_report,
+                                 struct atl_error *err);
 /* Returns the version that APT would install, or "" if it offers none or fails. */
 char *atl_apt_find_candidate(const char *package, struct atl_arena *arena);
 /* Returns a line for each version that a source offers. The installed version alone gives an empty text. */
-ATL_MUST_CHECK enum atl_code atl_apt_list_offers(const char *package, struct atl_arena *arena,
-                                                 char **ret_report, struct atl_error *err);
+enum atl_code atl_apt_list_offers(const char *package, struct atl_arena *arena, char **ret_report,
+                                  struct atl_error *err);
 
 /* --- changes. Errors: ATL_E_STATE with APT's first error; ATL_E_CANCELLED; ATL_E_ABSENT; ATL_E_IO. --- */
 
@@ -45,18 +44,15 @@ enum atl_apt_update_flags {
     ATL_APT_STRICT = 2, /* a repository that does not answer is an error */
 };
 /* Downloads the lists of packages. */
-ATL_MUST_CHECK enum atl_code atl_apt_update(const struct atl_apt *apt, unsigned int flags,
-                                            struct atl_error *err);
+enum atl_code atl_apt_update(const struct atl_apt *apt, unsigned int flags, struct atl_error *err);
 /* Installs the missing ones of the packages, which end with NULL. It removes nothing, and restarts nothing.
  */
-ATL_MUST_CHECK enum atl_code atl_apt_install(const struct atl_apt *apt, const char *const *packages,
-                                             struct atl_error *err);
+enum atl_code atl_apt_install(const struct atl_apt *apt, const char *const *packages, struct atl_error *err);
 /*
  * Installs all updates, and keeps changed configuration files. `unit` names a transient unit for apt-get, or
  * is NULL.
  */
-ATL_MUST_CHECK enum atl_code atl_apt_upgrade(const struct atl_apt *apt, const char *unit,
-                                             struct atl_error *err);
+enum atl_code atl_apt_upgrade(const struct atl_apt *apt, const char *unit, struct atl_error *err);
 
 /* The words of an upgrade that asks its questions on a terminal. */
 extern const char *const atl_apt_interactive_upgrade[];

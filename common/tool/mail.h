@@ -13,7 +13,6 @@ struct atl_mail {
 };
 
 /* Blocks. Errors: ATL_E_ABSENT the node has no mail server; those of atl_tool_run(). */
-ATL_MUST_CHECK enum atl_code atl_mail_send(const struct atl_mail *mail, atl_ns timeout,
-                                           struct atl_error *err);
+enum atl_code atl_mail_send(const struct atl_mail *mail, atl_ns timeout, struct atl_error *err);
 
 #endif

@@ -47,8 +47,8 @@ struct atl_tool {
  * Errors: ATL_E_ABSENT it is not installed; ATL_E_STATE it has failed, with its message; ATL_E_DEADLINE;
  * ATL_E_CANCELLED; ATL_E_IO it cannot start.
  */
-ATL_MUST_CHECK enum atl_code atl_tool_run(const struct atl_tool *tool, struct atl_arena *arena,
-                                          char **ret_output, struct atl_error *err);
+enum atl_code atl_tool_run(const struct atl_tool *tool, struct atl_arena *arena, char **ret_output,
+                           struct atl_error *err);
 
 /* Returns how to start the program, for a caller that must not block or that reads the output itself. */
 struct atl_process_options atl_tool_options(const struct atl_tool *tool, struct atl_arena *arena);

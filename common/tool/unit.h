@@ -64,7 +64,7 @@ struct atl_unit_states {
 struct atl_unit_states atl_unit_read_states(const char *name, struct atl_arena *arena);
 
 /* Runs the job and waits for its result. Errors: ATL_E_STATE, ATL_E_DEADLINE, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code atl_unit_run_job(enum atl_unit_action action, const char *name,
-                                              const struct atl_wait *wait, struct atl_error *err);
+enum atl_code atl_unit_run_job(enum atl_unit_action action, const char *name, const struct atl_wait *wait,
+                               struct atl_error *err);
 
 #endif

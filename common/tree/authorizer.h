@@ -54,17 +54,15 @@ const struct atl_acl *atl_authorizer_acl(const struct atl_authorizer *authorizer
  * is valid until the next round of the loop, so fetch it again after any wait.
  * Errors: ATL_E_UNAUTHENTICATED there is no user, or the user is no longer valid.
  */
-ATL_MUST_CHECK enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer,
-                                                    const struct atl_principal *principal,
-                                                    struct atl_subject *ret_subject, struct atl_error *err);
+enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer, const struct atl_principal *principal,
+                                     struct atl_subject *ret_subject, struct atl_error *err);
 
 /*
  * Requires one of the privileges (NULL-terminated) on path. A service that calls without a user, for itself
  * or for a task, always passes.
  * Errors: ATL_E_DENIED "Permission check failed (PATH, PRIV)".
  */
-ATL_MUST_CHECK enum atl_code atl_authorizer_require(struct atl_authorizer *authorizer,
-                                                    const struct atl_principal *principal, const char *path,
-                                                    const char *const *any, struct atl_error *err);
+enum atl_code atl_authorizer_require(struct atl_authorizer *authorizer, const struct atl_principal *principal,
+                                     const char *path, const char *const *any, struct atl_error *err);
 
 #endif

@@ -7,18 +7,17 @@
 
 /* The cache must cover ATL_BIN_FOLDER. Both functions leave out the files that are no records. */
 struct atl_bin atl_bin_from_cache(const struct atl_tree_cache *cache, struct atl_arena *arena);
-ATL_MUST_CHECK enum atl_code atl_bin_list_wait(struct atl_bus *bus, struct atl_arena *arena,
-                                               struct atl_bin *ret_bin, struct atl_error *err);
+enum atl_code atl_bin_list_wait(struct atl_bus *bus, struct atl_arena *arena, struct atl_bin *ret_bin,
+                                struct atl_error *err);
 
 /* Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code atl_bin_get_wait(struct atl_bus *bus, const char *id, struct atl_arena *arena,
-                                              struct atl_bin_entry *ret_entry, struct atl_error *err);
+enum atl_code atl_bin_get_wait(struct atl_bus *bus, const char *id, struct atl_arena *arena,
+                               struct atl_bin_entry *ret_entry, struct atl_error *err);
 
 /* Writes the record if it still has the entry's revision. A record that is being removed goes with its last
  * volume. */
 void atl_bin_put(struct atl_txn *txn, const struct atl_bin_entry *entry);
 /* Commits one atl_bin_put(), and updates the revision. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code atl_bin_write_wait(struct atl_bus *bus, struct atl_bin_entry *entry,
-                                                struct atl_error *err);
+enum atl_code atl_bin_write_wait(struct atl_bus *bus, struct atl_bin_entry *entry, struct atl_error *err);
 
 #endif

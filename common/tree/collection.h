@@ -12,10 +12,9 @@ const struct atl_file *atl_txn_depend(struct atl_txn *txn, const struct atl_tree
 void atl_txn_discard(struct atl_txn *txn, const struct atl_tree_cache *cache, const char *path);
 
 /* Reads the objects from the cache. Errors: ATL_E_STATE the file is not text. */
-ATL_MUST_CHECK enum atl_code atl_collection_load(const struct atl_tree_cache *cache,
-                                                 const struct atl_collection *collection,
-                                                 struct atl_arena *arena, struct atl_objects *ret_objects,
-                                                 struct atl_error *err);
+enum atl_code atl_collection_load(const struct atl_tree_cache *cache, const struct atl_collection *collection,
+                                  struct atl_arena *arena, struct atl_objects *ret_objects,
+                                  struct atl_error *err);
 /* Adds the files of atl_objects_list_writes() to the transaction. change may be NULL. */
 void atl_collection_store(const struct atl_tree_cache *cache, const struct atl_objects *objects,
                           const struct atl_change *change, struct atl_txn *txn);

@@ -70,7 +70,7 @@ static void finish_edit(struct edit_op *op, const struct atl_error *error, const
     } else {
         if (edit.warn != NULL)
             edit.warn(edit.request, edit.user);
-        atl_request_reply(edit.request, edit.output);
+        (void)atl_request_reply(edit.request, edit.output);
     }
 }
 

@@ -25,17 +25,14 @@ struct atl_treelock {
  * Errors: ATL_E_CONFLICT "can't lock file '/var/lock/...' - got timeout" for guest-ID, as clients expect,
  * otherwise "can't lock NAME - got timeout".
  */
-ATL_MUST_CHECK enum atl_code atl_treelock_wait(struct atl_bus *bus, const char *name, const char *owner,
-                                               uint32_t ttl_ms, atl_ns wait, struct atl_treelock *ret_lock,
-                                               struct atl_error *err);
+enum atl_code atl_treelock_wait(struct atl_bus *bus, const char *name, const char *owner, uint32_t ttl_ms,
+                                atl_ns wait, struct atl_treelock *ret_lock, struct atl_error *err);
 /* Releases the lock for a holder that has died. owner: as that holder gave it to atl_treelock_wait_as(). */
 void atl_treelock_release_for(struct atl_bus *bus, const char *name, const char *owner);
 /* Like atl_treelock_wait(), for an owner that is unique by itself, so that another process can name it. */
-ATL_MUST_CHECK enum atl_code atl_treelock_wait_as(struct atl_bus *bus, const char *name, const char *owner,
-                                                  uint32_t ttl_ms, atl_ns wait, struct atl_treelock *ret_lock,
-                                                  struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_treelock_renew_wait(struct atl_bus *bus, struct atl_treelock *lock,
-                                                     struct atl_error *err);
+enum atl_code atl_treelock_wait_as(struct atl_bus *bus, const char *name, const char *owner, uint32_t ttl_ms,
+                                   atl_ns wait, struct atl_treelock *ret_lock, struct atl_error *err);
+enum atl_code atl_treelock_renew_wait(struct atl_bus *bus, struct atl_treelock *lock, struct atl_error *err);
 void atl_treelock_release_wait(struct atl_bus *bus,
                                struct atl_treelock *lock); /* not held: nothing happens */
 

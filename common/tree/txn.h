@@ -58,16 +58,14 @@ typedef void atl_txn_fn(const struct atl_txn_result *result, void *user);
 void atl_txn_send(struct atl_bus *bus, const struct atl_txn *txn, atl_ns deadline, atl_txn_fn *fn,
                   void *user);
 /* Blocking variant for task workers and tools. */
-ATL_MUST_CHECK enum atl_code atl_txn_send_wait(struct atl_bus *bus, const struct atl_txn *txn,
-                                               atl_ns deadline, struct atl_revision *ret_revision,
-                                               struct atl_error *err);
+enum atl_code atl_txn_send_wait(struct atl_bus *bus, const struct atl_txn *txn, atl_ns deadline,
+                                struct atl_revision *ret_revision, struct atl_error *err);
 
 /*
  * Reads one file directly from config-store and blocks. The bytes live in the arena.
  * Errors: ATL_E_ABSENT.
  */
-ATL_MUST_CHECK enum atl_code atl_store_get_wait(struct atl_bus *bus, const char *path,
-                                                struct atl_arena *arena, struct atl_file *ret_file,
-                                                struct atl_error *err);
+enum atl_code atl_store_get_wait(struct atl_bus *bus, const char *path, struct atl_arena *arena,
+                                 struct atl_file *ret_file, struct atl_error *err);
 
 #endif

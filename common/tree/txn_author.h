@@ -19,8 +19,8 @@ struct atl_txn_author atl_txn_author_of(const struct atl_request *request);
 /* Like atl_txn_send() and atl_txn_send_wait(). */
 void atl_txn_send_as(struct atl_bus *bus, struct atl_txn_author author, const struct atl_txn *txn,
                      atl_ns deadline, atl_txn_fn *fn, void *user);
-ATL_MUST_CHECK enum atl_code atl_txn_send_wait_as(struct atl_bus *bus, struct atl_txn_author author,
-                                                  const struct atl_txn *txn, atl_ns deadline,
-                                                  struct atl_revision *ret_revision, struct atl_error *err);
+enum atl_code atl_txn_send_wait_as(struct atl_bus *bus, struct atl_txn_author author,
+                                   const struct atl_txn *txn, atl_ns deadline,
+                                   struct atl_revision *ret_revision, struct atl_error *err);
 
 #endif

@@ -18,7 +18,7 @@ struct gateway_cert_watch {
 };
 
 /* Errors: ATL_E_IO neither the files nor the last good pair can be used. */
-ATL_MUST_CHECK enum atl_code gateway_cert_watch_init(struct gateway_cert_watch *watch, struct atl_error *err);
+enum atl_code gateway_cert_watch_init(struct gateway_cert_watch *watch, struct atl_error *err);
 void gateway_cert_watch_done(struct gateway_cert_watch *watch);
 
 #endif

@@ -7,8 +7,8 @@
 struct gateway_spice;
 
 /* Listens on "HOST:PORT" and sets gateway->spice_port. Errors: as atl_http_server_listen(). */
-ATL_MUST_CHECK enum atl_code gateway_spice_open(struct gateway *gateway, const char *address,
-                                                struct gateway_spice **ret_spice, struct atl_error *err);
+enum atl_code gateway_spice_open(struct gateway *gateway, const char *address,
+                                 struct gateway_spice **ret_spice, struct atl_error *err);
 void gateway_spice_close(struct gateway_spice **spice); /* NULL is fine */
 
 #endif

@@ -48,8 +48,7 @@ struct backup_module {
     size_t task_count;
 };
 
-ATL_MUST_CHECK enum atl_code backup_start(struct atl_program *program, void **ret_self,
-                                          struct atl_error *err);
+enum atl_code backup_start(struct atl_program *program, void **ret_self, struct atl_error *err);
 void backup_stop(void *self);
 /* Returns the task types of all modules, in a static table. */
 const struct atl_task_type *backup_task_types(size_t *ret_count);

@@ -29,39 +29,35 @@ struct ceph_client {
 void ceph_client_done(struct ceph_client *ceph);
 
 /* Reads ceph.conf and the admin's keyring, and keeps the rest of the state. Ceph need not be set up. */
-ATL_MUST_CHECK enum atl_code ceph_load(struct ceph_client *ceph, struct atl_oneshot *call,
-                                       struct atl_error *err);
+enum atl_code ceph_load(struct ceph_client *ceph, struct atl_oneshot *call, struct atl_error *err);
 /* Calls ceph_load(), and also reads the records of the nodes. Ceph need not be set up. */
-ATL_MUST_CHECK enum atl_code ceph_open_any(struct ceph_client *ceph, struct atl_oneshot *call,
-                                           struct atl_error *err);
+enum atl_code ceph_open_any(struct ceph_client *ceph, struct atl_oneshot *call, struct atl_error *err);
 /* Checks that Ceph is set up. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code ceph_require(const struct ceph_client *ceph, struct atl_error *err);
+enum atl_code ceph_require(const struct ceph_client *ceph, struct atl_error *err);
 /* Calls ceph_open_any(), and then ceph_require(). */
-ATL_MUST_CHECK enum atl_code ceph_open(struct ceph_client *ceph, struct atl_oneshot *call,
-                                       struct atl_error *err);
-ATL_MUST_CHECK enum atl_code ceph_read_storages(const struct ceph_client *ceph,
-                                                struct ceph_storages *ret_storages, struct atl_error *err);
+enum atl_code ceph_open(struct ceph_client *ceph, struct atl_oneshot *call, struct atl_error *err);
+enum atl_code ceph_read_storages(const struct ceph_client *ceph, struct ceph_storages *ret_storages,
+                                 struct atl_error *err);
 /* Checks that the caller may add and remove storages. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code ceph_may_edit_storages(const struct ceph_client *ceph, struct atl_error *err);
+enum atl_code ceph_may_edit_storages(const struct ceph_client *ceph, struct atl_error *err);
 
 /* Returns a new job for storage-worker, with the data to log in to Ceph. */
 Atoll__Ceph__V1__Job *ceph_new_job(const struct ceph_client *ceph, enum atl_ceph_action action);
 /* Passes the job to this node's worker. The report is empty after a failure. */
-ATL_MUST_CHECK enum atl_code ceph_send(const struct ceph_client *ceph, Atoll__Ceph__V1__Job *job,
-                                       Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
+enum atl_code ceph_send(const struct ceph_client *ceph, Atoll__Ceph__V1__Job *job,
+                        Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
 /* Calls this node's storage-agent. The deadline is long enough for slow storages. */
-ATL_MUST_CHECK enum atl_code ceph_call_storage_agent(const struct ceph_client *ceph,
-                                                     const struct atl_rpc *rpc, const ProtobufCMessage *input,
-                                                     const void **ret_output, struct atl_error *err);
+enum atl_code ceph_call_storage_agent(const struct ceph_client *ceph, const struct atl_rpc *rpc,
+                                      const ProtobufCMessage *input, const void **ret_output,
+                                      struct atl_error *err);
 
 /* Adds Ceph's reports about the topics to the state, or sets its `failure`. */
-ATL_MUST_CHECK enum atl_code ceph_read_state(struct ceph_client *ceph, unsigned int topics,
-                                             struct atl_error *err);
+enum atl_code ceph_read_state(struct ceph_client *ceph, unsigned int topics, struct atl_error *err);
 /* Sends a command. Fails only if Ceph does not answer. */
-ATL_MUST_CHECK enum atl_code ceph_ask(const struct ceph_client *ceph, Atoll__Ceph__V1__Command *command,
-                                      const Atoll__Ceph__V1__Answer **ret_answer, struct atl_error *err);
+enum atl_code ceph_ask(const struct ceph_client *ceph, Atoll__Ceph__V1__Command *command,
+                       const Atoll__Ceph__V1__Answer **ret_answer, struct atl_error *err);
 /* Sends a command, and also fails if Ceph refuses. Errors: ATL_E_IO no answer; ATL_E_ABSENT; ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code ceph_run(const struct ceph_client *ceph, Atoll__Ceph__V1__Command *command,
-                                      struct atl_error *err);
+enum atl_code ceph_run(const struct ceph_client *ceph, Atoll__Ceph__V1__Command *command,
+                       struct atl_error *err);
 
 #endif

@@ -16,7 +16,7 @@
 
 constexpr int PIECE = 4096;
 constexpr int DETACH_KEY = 0x1d; /* Ctrl+] */
-, constexpr int PROMPT_MS = 5000;
+constexpr int PROMPT_MS = 5000;
 constexpr int QUIET_MS = 2000;
 constexpr int KEEP_ALIVE_MS = 30000;
 

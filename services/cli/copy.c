@@ -142,7 +142,7 @@ static enum atl_code open_as_child(struct copy *copy, int init, int *ret_fd, str
 }
 
 /* The child's answer is an error, or ATL_OK and a descriptor. */
-ATL_NORETURN static void run_child(struct copy *copy, int init, int channel)
+[[noreturn]] static void run_child(struct copy *copy, int init, int channel)
 {
     struct atl_error error = {0};
     int fd = -1;

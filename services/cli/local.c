@@ -249,9 +249,9 @@ static void record_change(struct local *local, const struct atl_rpc *rpc, const 
         .address = session != NULL ? atl_arena_strndup(&arena, session, strcspn(session, " ")) : "local",
         .result = code == ATL_OK ? "ok" : "failed"};
     const ProtobufCMessage *output = NULL;
-    (void)!atl_bus_call_wait(local->bus, &atl_rpc_access_v1_Audit_AddAuditEntry,
-                             &atl_audit_entry(&request, &arena)->base,
-                             &(const struct atl_call_options){.deadline = ATL_SECOND}, &arena, &output, NULL);
+    (void)atl_bus_call_wait(local->bus, &atl_rpc_access_v1_Audit_AddAuditEntry,
+                            &atl_audit_entry(&request, &arena)->base,
+                            &(const struct atl_call_options){.deadline = ATL_SECOND}, &arena, &output, NULL);
 }
 
 static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,

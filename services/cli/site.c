@@ -86,10 +86,10 @@ static const Atoll__Site__V1__Answer *send_parts(const Atoll__Console__V1__Offer
     (void)fcntl(stream.fd, F_SETFL, 0); /* site-agent has the deadlines */
     (void)signal(SIGPIPE, SIG_IGN);
     if (atl_write_all(stream.fd, head, strlen(head)) && copy_file(file, stream.fd))
-        (void)!atl_write_all(stream.fd, tail, strlen(tail));
+        (void)atl_write_all(stream.fd, tail, strlen(tail));
 
     ATL_BUF_AT_EXIT struct atl_buf packed = {0};
-    (void)!atl_fs_read_fd(stream.fd, 2 << 20, &packed);
+    (void)atl_fs_read_fd(stream.fd, 2 << 20, &packed);
     const void *answer = atl_unpack(&atl_msg_site_v1_Answer, packed.data, packed.length, arena);
     if (answer == NULL)
         (void)atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the upload to the site broke off");

@@ -67,15 +67,14 @@ void compute_task_reply(struct compute_agent *compute, struct atl_request *reque
                         const char *id, const ProtobufCMessage *spec);
 
 /* Like compute_task_reply(), but does not answer the request. */
-ATL_MUST_CHECK enum atl_code compute_task_begin(struct compute_agent *compute, struct atl_request *request,
-                                                const char *type, const char *id,
-                                                const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
-                                                struct atl_error *err);
+enum atl_code compute_task_begin(struct compute_agent *compute, struct atl_request *request, const char *type,
+                                 const char *id, const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
+                                 struct atl_error *err);
 
 /* Starts a task as root@pam without a request, for example at boot. ret_upid may be NULL. */
-ATL_MUST_CHECK enum atl_code compute_task_begin_internal(struct compute_agent *compute, const char *type,
-                                                         const char *id, const ProtobufCMessage *spec,
-                                                         char ret_upid[ATL_UPID_MAX], struct atl_error *err);
+enum atl_code compute_task_begin_internal(struct compute_agent *compute, const char *type, const char *id,
+                                          const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
+                                          struct atl_error *err);
 
 /* types: separated by commas. */
 bool compute_task_is_of(const struct atl_task_info *info, const char *types);
@@ -120,40 +119,31 @@ bool compute_may_modify_host(const struct compute_agent *compute, const struct a
 char *compute_choose_restored_startup(const struct compute_agent *compute, struct atl_request *request,
                                       bool is_vm, char *present, char *saved);
 /* Requires that privilege. action ends the error: "... for ACTION". Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_require_host(const struct compute_agent *compute,
-                                                  const struct atl_request *request, const char *field,
-                                                  const char *action, struct atl_error *err);
+enum atl_code compute_require_host(const struct compute_agent *compute, const struct atl_request *request,
+                                   const char *field, const char *action, struct atl_error *err);
 /* Every way by which a guest gets settings calls this; see core/guest/needs.h. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_check_settings(const struct compute_agent *compute,
-                                                    struct atl_request *request,
-                                                    const struct compute_difference *difference,
-                                                    struct atl_error *err);
+enum atl_code compute_check_settings(const struct compute_agent *compute, struct atl_request *request,
+                                     const struct compute_difference *difference, struct atl_error *err);
 /* Its part for the addresses and names that other guests have (claims.c). Errors: ATL_E_DENIED;
  * ATL_E_UNAVAILABLE. */
-ATL_MUST_CHECK enum atl_code compute_check_claims(const struct compute_agent *compute,
-                                                  struct atl_request *request,
-                                                  const struct compute_difference *difference,
-                                                  struct atl_error *err);
+enum atl_code compute_check_claims(const struct compute_agent *compute, struct atl_request *request,
+                                   const struct compute_difference *difference, struct atl_error *err);
 /* Requires each privilege of the list. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_check_needs(const struct compute_agent *compute,
-                                                 const struct atl_request *request,
-                                                 const struct compute_need *needs, struct atl_error *err);
+enum atl_code compute_check_needs(const struct compute_agent *compute, const struct atl_request *request,
+                                  const struct compute_need *needs, struct atl_error *err);
 /*
  * Checks a restore over an existing guest. VM.Allocate allows all of it. VM.Backup allows only the settings
  * of the backup, and a start needs VM.PowerMgmt. settings: those of the request, or NULL.
  */
-ATL_MUST_CHECK enum atl_code compute_check_overwrite(const struct compute_agent *compute,
-                                                     struct atl_request *request, uint32_t vmid,
-                                                     const ProtobufCMessage *settings, bool starts,
-                                                     struct atl_error *err);
+enum atl_code compute_check_overwrite(const struct compute_agent *compute, struct atl_request *request,
+                                      uint32_t vmid, const ProtobufCMessage *settings, bool starts,
+                                      struct atl_error *err);
 /* Checks that the caller may use the bridge or vnet. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_check_bridge_permission(struct compute_agent *compute,
-                                                             struct atl_request *request, const char *bridge,
-                                                             struct atl_error *err);
+enum atl_code compute_check_bridge_permission(struct compute_agent *compute, struct atl_request *request,
+                                              const char *bridge, struct atl_error *err);
 /* Checks that the caller may create a guest in the pool (NULL: none). Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_check_pool_permission(struct compute_agent *compute,
-                                                           struct atl_request *request, const char *pool,
-                                                           struct atl_error *err);
+enum atl_code compute_check_pool_permission(struct compute_agent *compute, struct atl_request *request,
+                                            const char *pool, struct atl_error *err);
 
 /* Returns an option of datacenter.cfg, in the arena; NULL if it is not set. */
 const char *compute_datacenter(const struct compute_agent *compute, const char *name,
@@ -247,8 +237,8 @@ extern const struct compute_module compute_console_module; /* console/sessions.c
 void *compute_module_state(const struct compute_agent *compute, const struct compute_module *module);
 
 /* On failure *ret_compute may be partly open; pass it to compute_close(). */
-ATL_MUST_CHECK enum atl_code compute_open(struct atl_program *program, const struct compute_options *options,
-                                          struct compute_agent **ret_compute, struct atl_error *err);
+enum atl_code compute_open(struct atl_program *program, const struct compute_options *options,
+                           struct compute_agent **ret_compute, struct atl_error *err);
 void compute_close(struct compute_agent **compute);
 /* Calls attach() of all modules. Call it first. */
 void compute_attach_modules(void);

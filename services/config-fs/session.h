@@ -25,8 +25,8 @@ struct fs_session {
 extern const struct fuse_lowlevel_ops fs_requests;
 
 /* device: "/dev/fd/N", from atoll-config-mount. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code fs_session_open(struct atl_bus *bus, const char *device,
-                                             struct fs_session **ret_session, struct atl_error *err);
+enum atl_code fs_session_open(struct atl_bus *bus, const char *device, struct fs_session **ret_session,
+                              struct atl_error *err);
 void fs_session_close(struct fs_session **session);
 
 atl_ns fs_wall_clock(void);

@@ -62,9 +62,8 @@ struct config_service_options {
 
 struct config_service *config_service_new(const struct atl_program *program);
 /* Opens the store and serves all methods. The texts in options are borrowed until the service is freed. */
-ATL_MUST_CHECK enum atl_code config_service_start(struct config_service *config,
-                                                  const struct config_service_options *options,
-                                                  struct atl_error *err);
+enum atl_code config_service_start(struct config_service *config,
+                                   const struct config_service_options *options, struct atl_error *err);
 /* Also accepts a service whose start failed. */
 void config_service_free(struct config_service **config);
 

@@ -21,7 +21,7 @@ void config_refuse(struct atl_request *request, enum atl_code code, const char *
 void config_reply_nothing(struct atl_request *request)
 {
     auto nothing = pb_task_nothing();
-    atl_request_reply(request, &nothing.base);
+    (void)atl_request_reply(request, &nothing.base);
 }
 
 const char *config_text_ahead(const struct config_service *config, const char *path, size_t *ret_size)

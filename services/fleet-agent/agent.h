@@ -18,7 +18,7 @@ fleet_step_fn fleet_protect_member;
 
 /* formers.c. The first records a deleted member whose backups expire, and the second removes those. */
 fleet_step_fn fleet_note_former;
-ATL_MUST_CHECK enum atl_code fleet_sweep_backups(const struct fleet_inventory *inventory,
-                                                 const struct fleet *fleet, struct atl_error *err);
+enum atl_code fleet_sweep_backups(const struct fleet_inventory *inventory, const struct fleet *fleet,
+                                  struct atl_error *err);
 
 #endif

@@ -147,7 +147,7 @@ static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
     request.turn = record->turn;
     request.name = record->name;
     const struct atl_client owner = {&atl_client_bus, call, call->arena, fleet->settings->policy->owner};
-    (void)!ATL_CALL(&owner, fleet_v1_Fleets_Work, &request, NULL, NULL);
+    (void)ATL_CALL(&owner, fleet_v1_Fleets_Work, &request, NULL, NULL);
 }
 
 /* After a failure the fleet stays blocked, and the next pass tries again. */
@@ -156,7 +156,7 @@ static void move_template(struct atl_oneshot *call, const struct fleet *fleet)
     auto request = pb_cluster_move_guest_request();
     request.vmid = fleet->stranded_template;
     pb_cluster_move_guest_request_set_target(&request, fleet->nodes.items[0].name);
-    (void)!ATL_CALL(fleet_root(call), cluster_v1_ClusterConfig_MoveTemplate, &request, NULL, NULL);
+    (void)ATL_CALL(fleet_root(call), cluster_v1_ClusterConfig_MoveTemplate, &request, NULL, NULL);
 }
 
 static void on_last_file(const char *path, const struct atl_file *, void *txn)
@@ -173,7 +173,7 @@ static void remove_fleet(struct fleet_inventory inventory, const struct fleet *f
     fleet_txn_put_settings(&txn, &inventory);
     fleet_txn_compare(&txn, fleet_path(fleet->arena, name, "head"), fleet->head_revision);
     atl_tree_cache_each(inventory.cache, fleet_path(fleet->arena, name, ""), on_last_file, &txn);
-    (void)!atl_oneshot_commit(inventory.call, &txn, NULL); /* the next pass tries again */
+    (void)atl_oneshot_commit(inventory.call, &txn, NULL); /* the next pass tries again */
 }
 
 static bool has_active_owner(const struct fleet_inventory *inventory, const struct fleet *fleet)

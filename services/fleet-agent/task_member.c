@@ -218,7 +218,7 @@ static enum atl_code work_on_member(struct atl_oneshot *call, const Atoll__Fleet
     const enum atl_code code = run_steps(&job, err);
     err->code = code;
     if (code != ATL_OK)
-        (void)!fleet_job_change(&job, note_error, err, NULL); /* otherwise the leader finds the job dead */
+        (void)fleet_job_change(&job, note_error, err, NULL); /* otherwise the leader finds the job dead */
     return code;
 }
 

@@ -84,7 +84,7 @@ static void reply_with_balance(struct atl_request *request, const ProtobufCMessa
     reply.entry = atl_arena_array(arena, Atoll__Ha__V1__BalanceRow *, view->n_recent + plan->n_advice + 1);
     add_rows(&reply, view->recent, view->n_recent, "moved", arena);
     add_rows(&reply, plan->advice, plan->n_advice, "advice", arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void crm_rpc_balance(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__BalanceRequest *in)

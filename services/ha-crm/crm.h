@@ -134,8 +134,8 @@ Atoll__Ha__V1__ManagerView *crm_view(struct crm *crm, struct atl_arena *arena);
 /* Builds the view as if this process were the manager, to predict the manager's decisions. */
 Atoll__Ha__V1__ManagerView *crm_view_as_manager(struct crm *crm, struct atl_arena *arena);
 /* Reads an HA configuration file from the tree cache. */
-ATL_MUST_CHECK enum atl_code crm_read(const struct crm *crm, enum crm_file file, struct atl_arena *arena,
-                                      struct atl_objects *ret_config, struct atl_error *err);
+enum atl_code crm_read(const struct crm *crm, enum crm_file file, struct atl_arena *arena,
+                       struct atl_objects *ret_config, struct atl_error *err);
 /* Unpacks a file of .state/ha/; NULL if it is missing or invalid. */
 ProtobufCMessage *crm_state(const struct crm *crm, const struct atl_message *table, const char *path,
                             struct atl_arena *arena);
@@ -186,9 +186,9 @@ const char *crm_fence_password(const struct crm *crm, const char *node, struct a
  * Runs the agent with the action "off" or "status". The loop calls fn once and then frees *ret_call. Errors:
  * ATL_E_ABSENT no such agent; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code crm_fence_run(struct crm *crm, const Atoll__Ha__V1__Fencing *device,
-                                           const char *action, crm_fence_result_fn *fn, void *user,
-                                           struct crm_fence_call **ret_call, struct atl_error *err);
+enum atl_code crm_fence_run(struct crm *crm, const Atoll__Ha__V1__Fencing *device, const char *action,
+                            crm_fence_result_fn *fn, void *user, struct crm_fence_call **ret_call,
+                            struct atl_error *err);
 /* Translates the result of a status query to "on", "off" or "unknown". */
 const char *crm_fence_power(const struct crm_fence_result *result);
 /* Starts the power fences that the plan requests, and continues those in progress. */
@@ -202,10 +202,10 @@ void crm_serve(struct crm *crm);
 /*
  * Normalizes "100" or "vm:100" to "vm:100", in the arena. Errors: ATL_E_INVALID, ATL_E_ABSENT no such guest.
  */
-ATL_MUST_CHECK enum atl_code crm_sid(const struct crm *crm, const char *given, struct atl_arena *arena,
-                                     const char **ret_sid, struct atl_error *err);
+enum atl_code crm_sid(const struct crm *crm, const char *given, struct atl_arena *arena, const char **ret_sid,
+                      struct atl_error *err);
 /* Errors: ATL_E_INVALID the cluster has no such node. */
-ATL_MUST_CHECK enum atl_code crm_need_node(const struct crm *crm, const char *node, struct atl_error *err);
+enum atl_code crm_need_node(const struct crm *crm, const char *node, struct atl_error *err);
 /* Begins an edit that has an empty reply. */
 void crm_edit(struct crm *crm, struct atl_request *request, const ProtobufCMessage *input, atl_edit_fn *make);
 /* Adds the warnings about the files that HA reads, if the caller may read them. user is the struct crm. */
@@ -214,8 +214,8 @@ void crm_warn(struct atl_request *request, void *user);
 void crm_answer(struct crm *crm, struct atl_collection_server server, struct atl_request *request,
                 const ProtobufCMessage *input);
 /* Adds a request for the manager to the transaction. */
-ATL_MUST_CHECK enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn,
-                                               Atoll__Ha__V1__Request *ha_request, struct atl_error *err);
+enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn,
+                                Atoll__Ha__V1__Request *ha_request, struct atl_error *err);
 
 /* Handlers of atoll.ha.v1.Ha; user: struct crm. */
 enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,

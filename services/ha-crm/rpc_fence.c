@@ -83,7 +83,7 @@ static void on_test_result(const struct crm_fence_result *result, void *user)
     reply.power = atl_arena_strdup(arena, crm_fence_power(result));
     if (strcmp(reply.power, "unknown") == 0)
         reply.message = atl_arena_strdup(arena, result->message);
-    atl_request_reply(fence_test->request, &reply.base);
+    (void)atl_request_reply(fence_test->request, &reply.base);
 }
 
 static enum atl_code test_device(struct crm *crm, struct atl_request *request, const char *node,

@@ -352,7 +352,7 @@ static void handle_move(struct atl_request *request, const ProtobufCMessage *inp
     Atoll__Ha__V1__Rule **all = crm_rules(&rules, &count);
     crm_effects(all, count, node_of_resource, &locations, arena, reply);
     if (reply->n_blocking_resources > 0) { /* no move: the reply lists the blocking resources */
-        atl_request_reply(request, &reply->base);
+        (void)atl_request_reply(request, &reply->base);
         return;
     }
     atl_edit_begin(

@@ -272,7 +272,7 @@ void crm_rpc_current(struct crm *crm, struct atl_request *request,
                          "no guest can fail over and no watchdog is armed, because the cluster has only "
                          "two votes; add a witness or a third node");
     warn_about_failover(request, &reply);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- the stored state as JSON --- */
@@ -356,7 +356,7 @@ void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
                  crm_quorate(show_op.crm) ? 1 : 0);
     reply.quorum = finish_json(&show_op);
     atl_buf_done(&show_op.json);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- requests for the manager --- */
@@ -509,7 +509,7 @@ static void simulate_failure(struct atl_request *request, const ProtobufCMessage
     if (is_fenced(plan) && mark_lock_fenced(view, params->fail,
                                             arena)) /* its guests may be too many for the first transaction */
         add_decisions(&reply, crm_round(view, arena), arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void crm_rpc_simulate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SimulateRequest *in)

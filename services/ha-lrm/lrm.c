@@ -200,7 +200,7 @@ static void handle_order(struct lrm *lrm, struct atl_request *request,
         lrm_wake(lrm);
     }
     pb_ha_order_reply_set_done(&reply, lrm->finished);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- the program --- */

@@ -22,8 +22,8 @@ const struct sdn_dhcp_state *sdn_dhcp_states(struct sdn_dhcp *dhcp, struct atl_a
  * Starts a server in the background; sdn_dhcp_states() and the log show the result. Does nothing within 5 s
  * of a failed start. Errors: ATL_E_IO; ATL_E_ABSENT dnsmasq is not installed.
  */
-ATL_MUST_CHECK enum atl_code sdn_dhcp_start(struct sdn_dhcp *dhcp, const char *bridge, const char *text,
-                                            struct atl_error *err);
+enum atl_code sdn_dhcp_start(struct sdn_dhcp *dhcp, const char *bridge, const char *text,
+                             struct atl_error *err);
 bool sdn_dhcp_is_starting(struct sdn_dhcp *dhcp, const char *bridge);
 /* Makes a running server read its lists of hosts again. */
 void sdn_dhcp_reload(const struct sdn_dhcp *dhcp, const char *bridge);

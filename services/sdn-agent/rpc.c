@@ -125,7 +125,7 @@ static void rpc_list_leases(struct sdn *sdn, struct atl_request *request,
         if (params->bridge == NULL || strcmp(params->bridge, servers[i].bridge) == 0)
             add_leases(sdn, servers[i].bridge, params->mac, arena, &reply, &capacity);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(network_v1_Network, struct sdn, .List_try = rpc_list, .Get_try = rpc_get,

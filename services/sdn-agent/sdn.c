@@ -109,7 +109,7 @@ static enum atl_code create_bridge(struct sdn *sdn, const struct sdn_step *step,
         code = sdn->driver->create_bridge(sdn->host, step->name, step->mtu, mac, &index, err);
     if (code == ATL_OK)
         return sdn_record_bridge(&sdn->record, step->name, index, err);
-    (void)!sdn_record_forget(&sdn->record, step->name, NULL); /* report the first failure */
+    (void)sdn_record_forget(&sdn->record, step->name, NULL); /* report the first failure */
     return code;
 }
 

@@ -97,7 +97,7 @@ const struct sdn_bridge_configs *sdn_read_bridges(const struct sdn *sdn, struct 
                                                   struct atl_arena *arena);
 
 /* Turns the forwarding of IPv4 on, and records that for the teardown. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_enable_forwarding(struct sdn *sdn, struct atl_error *err);
+enum atl_code sdn_enable_forwarding(struct sdn *sdn, struct atl_error *err);
 
 /* rpc.c */
 void sdn_serve(struct sdn *sdn);

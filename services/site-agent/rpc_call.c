@@ -152,7 +152,7 @@ static void on_offer(void *user, unsigned int)
     struct site_call_op *op = user;
     const Atoll__Site__V1__Answer *offer = atomic_load(&op->offer);
     atl_watch_free(ATL_STEAL(op->offer_watch));
-    atl_request_reply(ATL_STEAL(op->request), &offer->base);
+    (void)atl_request_reply(ATL_STEAL(op->request), &offer->base);
 }
 
 static void run_stream(struct atl_pool_job *job)

@@ -26,7 +26,7 @@ static void on_probe_done(struct atl_pool_job *job)
     if (job->dropped)
         (void)atl_fail(&op->error, ATL_E_UNAVAILABLE, NULL, "site-agent is stopping");
     if (op->error.code == ATL_OK)
-        atl_request_reply(op->request, &op->site->base);
+        (void)atl_request_reply(op->request, &op->site->base);
     else
         atl_request_fail(op->request, &op->error, NULL);
     site_link_release(op->link);

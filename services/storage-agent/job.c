@@ -98,7 +98,7 @@ void storage_job_end(struct storage_job *job)
     }
     if (job->request != NULL) {
         atl_assert(job->output != NULL);
-        atl_request_reply(job->request, job->output);
+        (void)atl_request_reply(job->request, job->output);
     }
     storage_job_free(job);
 }

@@ -133,7 +133,7 @@ static void finish_edit(const struct atl_error *error, const struct atl_errors *
     if (error != NULL)
         atl_request_fail(job->request, error, errors);
     else
-        atl_request_reply(job->request, job->output);
+        (void)atl_request_reply(job->request, job->output);
     storage_job_free(job);
 }
 
@@ -262,7 +262,7 @@ static void activate_new(struct storage_job *job)
     if (job->code == ATL_OK && job->driver->is_import_server)
         job->code = storage_esxi_try(job->storage, &job->err);
     if (job->code == ATL_OK && job->driver->set_up != NULL)
-        (void)!job->driver->set_up(job->storage, NULL); /* a share may be read-only */
+        (void)job->driver->set_up(job->storage, NULL); /* a share may be read-only */
 }
 
 /* Replaces the job's input with a copy that has no secrets. */

@@ -113,12 +113,11 @@ void storage_secrets_request_sweep(struct storage_agent *agent);
 void storage_secrets_continue_sweep(struct storage_agent *agent);
 
 /* Finds a storage that this node can use for the content type. Errors: see storage_check_usable(). */
-ATL_MUST_CHECK enum atl_code storage_job_storage(struct storage_job *job, const char *id,
-                                                 enum storage_content content);
+enum atl_code storage_job_storage(struct storage_job *job, const char *id, enum storage_content content);
 
 /* Parses a volume given as STORAGE:NAME, or as NAME when `storage` is given, and finds its storage. */
-ATL_MUST_CHECK enum atl_code storage_job_volume(struct storage_job *job, const char *storage,
-                                                const char *volume, const char *field);
+enum atl_code storage_job_volume(struct storage_job *job, const char *storage, const char *volume,
+                                 const char *field);
 
 /* Creates a job for the volume of a guest. Fails the request and returns NULL for any other id. */
 struct storage_job *storage_job_of_disk(struct storage_agent *agent, struct atl_request *request,
@@ -127,8 +126,8 @@ struct storage_job *storage_job_of_disk(struct storage_agent *agent, struct atl_
 void storage_job_describe(struct storage_job *job, const struct storage_volume *volume, bool container);
 
 /* Reads the current configuration. Errors: ATL_E_UNAVAILABLE the tree cache is not ready. */
-ATL_MUST_CHECK enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_arena *arena,
-                                                 struct storage_config *ret_config, struct atl_error *err);
+enum atl_code storage_read_config(const struct storage_agent *agent, struct atl_arena *arena,
+                                  struct storage_config *ret_config, struct atl_error *err);
 
 /* Reads the guests of all nodes. If `word` is set, it may skip files that do not contain it. */
 void storage_read_uses(const struct storage_agent *agent, const char *word, struct storage_uses *uses);
@@ -142,8 +141,8 @@ void storage_job_in_use(struct storage_job *job, const struct storage_use *use);
  * In addition to access to the storage, a guest's disk or backup requires a privilege on that guest, or
  * Datastore.Allocate. Errors: ATL_E_DENIED.
  */
-ATL_MUST_CHECK enum atl_code storage_job_may_see(struct storage_job *job, const struct storage_volume *volume,
-                                                 struct atl_error *err);
+enum atl_code storage_job_may_see(struct storage_job *job, const struct storage_volume *volume,
+                                  struct atl_error *err);
 /* True if the caller has Datastore.Allocate on the storage. */
 bool storage_job_may_allocate(struct storage_job *job, const char *storage);
 
@@ -229,8 +228,8 @@ enum atl_code storage_start(struct atl_program *program, void **ret_self, struct
 void storage_stop(void *self);
 
 /* Uploads (rpc_upload.c). Errors: ATL_E_IO cannot create the socket. */
-ATL_MUST_CHECK enum atl_code storage_uploads_new(struct storage_agent *agent,
-                                                 struct storage_uploads **ret_uploads, struct atl_error *err);
+enum atl_code storage_uploads_new(struct storage_agent *agent, struct storage_uploads **ret_uploads,
+                                  struct atl_error *err);
 void storage_uploads_free(struct storage_uploads **uploads);
 
 /* Copies (copy_job.c). */
@@ -255,24 +254,22 @@ struct storage_target {
     const struct storage_definition *storage;
     const struct storage_driver *driver;
 };
-ATL_MUST_CHECK enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg,
-                                                 const char *storage, struct atl_arena *arena,
-                                                 struct storage_target *ret_target, struct atl_error *err);
+enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg, const char *storage,
+                                  struct atl_arena *arena, struct storage_target *ret_target,
+                                  struct atl_error *err);
 
 /* Compares the checksum of a file. Errors: ATL_E_INVALID it differs. */
-ATL_MUST_CHECK enum atl_code storage_task_check_sum(struct atl_task *task, int fd, const char *algorithm_name,
-                                                    const char *checksum, struct atl_error *err);
+enum atl_code storage_task_check_sum(struct atl_task *task, int fd, const char *algorithm_name,
+                                     const char *checksum, struct atl_error *err);
 /* Returns the number of hexadecimal digits in a sum of "md5", "sha256" and so on; 0 for another name. */
 size_t storage_checksum_digits(const char *algorithm);
 /* Rejects an image that refers to other files on the node, and a template that is not a tar archive. */
-ATL_MUST_CHECK enum atl_code storage_check_received(int fd, const struct storage_volume *volume,
-                                                    struct atl_error *err);
+enum atl_code storage_check_received(int fd, const struct storage_volume *volume, struct atl_error *err);
 
 /* Starts a task for the request's user. Errors: as atl_task_start(). */
-ATL_MUST_CHECK enum atl_code storage_task_begin(struct storage_agent *agent, struct atl_request *request,
-                                                const char *type, const char *id,
-                                                const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
-                                                struct atl_error *err);
+enum atl_code storage_task_begin(struct storage_agent *agent, struct atl_request *request, const char *type,
+                                 const char *id, const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
+                                 struct atl_error *err);
 /* Starts a task and replies with its UPID or the error. */
 void storage_task_reply(struct storage_agent *agent, struct atl_request *request, const char *type,
                         const char *id, const ProtobufCMessage *spec);

@@ -12,7 +12,7 @@
 constexpr int FEED_PERIOD_MS = 250;
 constexpr int FEEDS_PER_STOP = 240;
 
-static ATL_NORETURN void keep_device(const struct watchdog_driver *driver, struct watchdog_device device,
+[[noreturn]] static void keep_device(const struct watchdog_driver *driver, struct watchdog_device device,
                                      int lock)
 {
     (void)signal(SIGTERM, SIG_DFL); /* at the end of a shutdown */

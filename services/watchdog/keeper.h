@@ -10,7 +10,7 @@
 constexpr int WATCHDOG_LONG_TIMEOUT_MS = 60000;
 
 /* On success, the keeper has the device, and device->fd is -1. */
-ATL_MUST_CHECK bool watchdog_start_keeper(const struct watchdog_driver *driver,
-                                          struct watchdog_device *device, const char *lock_path);
+[[nodiscard]] bool watchdog_start_keeper(const struct watchdog_driver *driver, struct watchdog_device *device,
+                                         const char *lock_path);
 
 #endif

@@ -177,7 +177,7 @@ static void raw_round(void *socket, const uint8_t *bytes)
 
 static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 static void join_cluster(struct atl_bus *bus, const struct bus_location *bus_location, const char *node)

@@ -34,7 +34,7 @@ struct pending_call {
 
 static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 static void hold(struct atl_request *request, const ProtobufCMessage *, void *)

@@ -196,7 +196,7 @@ static void save_view(const struct sim *sim, struct sim_node *node, Atoll__Ha__V
     ATL_FREE_AT_EXIT uint8_t *bytes = atl_alloc0(length + 1);
     (void)atoll__ha__v1__saved__pack(&saved, bytes);
     const struct atl_fs_write_options options = {.open_flags = O_CREAT | O_TRUNC, .mode = 0666};
-    (void)!atl_fs_write(path, bytes, length, &options, NULL); /* the simulation continues without the file */
+    (void)atl_fs_write(path, bytes, length, &options, NULL); /* the simulation continues without the file */
 }
 
 /* Logs a decision only if the previous round did not have it. */

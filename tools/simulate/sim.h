@@ -461,20 +461,18 @@ void sim_check_end(struct sim *sim);
 void sim_excuse(struct sim *sim, struct sim_node *node, sim_us time);
 
 /* commands.c, scenario.c: the language */
-ATL_MUST_CHECK enum atl_code sim_command(struct sim *sim, char *line, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code sim_scenario(struct sim *sim, const void *bytes, size_t size,
-                                          struct atl_error *err);
-ATL_MUST_CHECK enum atl_code sim_declare(struct sim *sim, char **words, size_t count, bool *ret_known,
-                                         struct atl_error *err);
-ATL_MUST_CHECK enum atl_code sim_expect(struct sim *sim, char **words, size_t count, struct atl_error *err);
+enum atl_code sim_command(struct sim *sim, char *line, struct atl_error *err);
+enum atl_code sim_scenario(struct sim *sim, const void *bytes, size_t size, struct atl_error *err);
+enum atl_code sim_declare(struct sim *sim, char **words, size_t count, bool *ret_known,
+                          struct atl_error *err);
+enum atl_code sim_expect(struct sim *sim, char **words, size_t count, struct atl_error *err);
 size_t sim_words(char *line, char **words, size_t capacity);
 bool sim_is_count(const char *word);
 bool sim_is_number(const char *word, double least, double most);
 /* Returns the first unknown fault kind in the list, or NULL. */
 const char *sim_unknown_fault(const char *kinds);
 /* Validates a scenario line and normalizes its keywords. Errors: ATL_E_INVALID, naming the word. */
-ATL_MUST_CHECK enum atl_code sim_check_line(const struct sim *sim, char **words, size_t count,
-                                            struct atl_error *err);
+enum atl_code sim_check_line(const struct sim *sim, char **words, size_t count, struct atl_error *err);
 
 /* nemesis.c: random faults. A violated invariant is stored in sim->failure. */
 void sim_nemesis(struct sim *sim, uint64_t steps, const char *kinds);

@@ -15,8 +15,8 @@ struct atl_pbs_blob_kind {
 };
 
 /* Checks the size, the magic and the CRC; needs no key. `ret_kind` may be NULL. Errors: INVALID. */
-ATL_MUST_CHECK enum atl_code atl_pbs_blob_check(const void *blob, size_t size,
-                                                struct atl_pbs_blob_kind *ret_kind, struct atl_error *err);
+enum atl_code atl_pbs_blob_check(const void *blob, size_t size, struct atl_pbs_blob_kind *ret_kind,
+                                 struct atl_error *err);
 
 /* The contexts and buffers for many blobs. Belongs to one thread. The key is copied and may be NULL. */
 struct atl_pbs_codec;
@@ -34,16 +34,15 @@ void atl_pbs_blob_encode(struct atl_pbs_codec *codec, const void *data, size_t s
  * Checks a blob and replaces the content of `data`.
  * Errors: INVALID damaged, or another key; DENIED it is encrypted and the codec has no key.
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_blob_decode(struct atl_pbs_codec *codec, const void *blob, size_t size,
-                                                 struct atl_buf *data, struct atl_error *err);
+enum atl_code atl_pbs_blob_decode(struct atl_pbs_codec *codec, const void *blob, size_t size,
+                                  struct atl_buf *data, struct atl_error *err);
 
 /*
  * Decodes a chunk into `data`, and checks that it has exactly `data_size` bytes. The caller must check the
  * digest, which depends on the key only if the blob is encrypted. Errors: as atl_pbs_blob_decode().
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_chunk_decode(struct atl_pbs_codec *codec, const void *blob, size_t size,
-                                                  void *data, size_t data_size, bool *ret_encrypted,
-                                                  struct atl_error *err);
+enum atl_code atl_pbs_chunk_decode(struct atl_pbs_codec *codec, const void *blob, size_t size, void *data,
+                                   size_t data_size, bool *ret_encrypted, struct atl_error *err);
 
 bool atl_pbs_is_zero(const void *data, size_t size);
 

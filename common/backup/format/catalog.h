@@ -11,8 +11,8 @@ struct atl_catalog;
 struct atl_catalog *atl_catalog_new(const struct atl_pxar_sink *sink, const char *archive);
 void atl_catalog_free(struct atl_catalog **catalog);
 /* Adds an entry that atl_pxar_add() has accepted. */
-ATL_MUST_CHECK enum atl_code atl_catalog_add(struct atl_catalog *catalog, const struct atl_pxar_entry *entry,
-                                             struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_catalog_finish(struct atl_catalog *catalog, struct atl_error *err);
+enum atl_code atl_catalog_add(struct atl_catalog *catalog, const struct atl_pxar_entry *entry,
+                              struct atl_error *err);
+enum atl_code atl_catalog_finish(struct atl_catalog *catalog, struct atl_error *err);
 
 #endif

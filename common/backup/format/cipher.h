@@ -13,7 +13,7 @@ struct atl_pbs_seal {
 /* Reads seal->iv and writes seal->tag. `to` may equal `from`. */
 void atl_pbs_encrypt(const uint8_t secret[ATL_PBS_KEY_BYTES], struct atl_pbs_seal *seal, const void *from,
                      size_t size, void *to);
-ATL_MUST_CHECK bool atl_pbs_decrypt(const uint8_t secret[ATL_PBS_KEY_BYTES], const struct atl_pbs_seal *seal,
-                                    const void *from, size_t size, void *to);
+[[nodiscard]] bool atl_pbs_decrypt(const uint8_t secret[ATL_PBS_KEY_BYTES], const struct atl_pbs_seal *seal,
+                                   const void *from, size_t size, void *to);
 
 #endif

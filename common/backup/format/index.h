@@ -26,22 +26,19 @@ struct atl_pbs_index {
 void atl_pbs_index_done(struct atl_pbs_index *index);
 
 /* Makes a fixed index with all digests zero. Errors: INVALID chunk size; LIMIT too many chunks. */
-ATL_MUST_CHECK enum atl_code atl_pbs_index_init_fixed(struct atl_pbs_index *index, uint64_t size,
-                                                      uint64_t chunk_size, struct atl_error *err);
+enum atl_code atl_pbs_index_init_fixed(struct atl_pbs_index *index, uint64_t size, uint64_t chunk_size,
+                                       struct atl_error *err);
 /* Appends to a dynamic index. Errors: INVALID `size` is not 1 to 16 MiB; LIMIT too many chunks. */
-ATL_MUST_CHECK enum atl_code atl_pbs_index_append(struct atl_pbs_index *index,
-                                                  const struct atl_pbs_digest *digest, uint64_t size,
-                                                  struct atl_error *err);
+enum atl_code atl_pbs_index_append(struct atl_pbs_index *index, const struct atl_pbs_digest *digest,
+                                   uint64_t size, struct atl_error *err);
 
 /* Reads an index of either kind, and checks its checksum and offsets. Errors: INVALID, LIMIT. */
-ATL_MUST_CHECK enum atl_code atl_pbs_index_decode(const void *bytes, size_t size,
-                                                  struct atl_pbs_index *ret_index, struct atl_error *err);
+enum atl_code atl_pbs_index_decode(const void *bytes, size_t size, struct atl_pbs_index *ret_index,
+                                   struct atl_error *err);
 struct atl_pbs_file;
 /* Like atl_pbs_index_decode(), and checks the kind, the size and the csum against an entry of a manifest. */
-ATL_MUST_CHECK enum atl_code atl_pbs_index_decode_file(const struct atl_pbs_file *file,
-                                                       const struct atl_buf *bytes,
-                                                       struct atl_pbs_index *ret_index,
-                                                       struct atl_error *err);
+enum atl_code atl_pbs_index_decode_file(const struct atl_pbs_file *file, const struct atl_buf *bytes,
+                                        struct atl_pbs_index *ret_index, struct atl_error *err);
 void atl_pbs_index_encode(const struct atl_pbs_index *index, struct atl_buf *out); /* appends */
 /* Computes the checksum that the header, the manifest and the protocol call csum. */
 struct atl_pbs_digest atl_pbs_index_csum(const struct atl_pbs_index *index);

@@ -28,11 +28,11 @@ struct atl_pbs_digest atl_pbs_digest_of(const struct atl_pbs_key *key, const voi
 bool atl_pbs_digest_equal(const struct atl_pbs_digest *a, const struct atl_pbs_digest *b);
 void atl_pbs_digest_to_text(const struct atl_pbs_digest *digest, char ret_text[ATL_PBS_DIGEST_TEXT_SIZE]);
 /* Accepts exactly 64 lower-case hexadecimal digits. */
-ATL_MUST_CHECK bool atl_pbs_digest_from_text(const char *text, struct atl_pbs_digest *ret_digest);
+[[nodiscard]] bool atl_pbs_digest_from_text(const char *text, struct atl_pbs_digest *ret_digest);
 void atl_pbs_fingerprint_to_text(const struct atl_pbs_digest *digest,
                                  char ret_text[ATL_PBS_FINGERPRINT_TEXT_SIZE]);
 /* Accepts 32 pairs of hexadecimal digits in either case, separated by colons. */
-ATL_MUST_CHECK bool atl_pbs_fingerprint_from_text(const char *text, struct atl_pbs_digest *ret_digest);
+[[nodiscard]] bool atl_pbs_fingerprint_from_text(const char *text, struct atl_pbs_digest *ret_digest);
 
 /* Makes a key. For a new key, `secret` is 32 random bytes. */
 void atl_pbs_key_init(struct atl_pbs_key *key, const uint8_t secret[ATL_PBS_KEY_BYTES], int64_t created);
@@ -42,15 +42,15 @@ void atl_pbs_key_done(struct atl_pbs_key *key); /* overwrites it */
  * Reads the JSON text of a key file. `passphrase` may be NULL.
  * Errors: INVALID not a key file; UNAUTHENTICATED the passphrase is missing or wrong.
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_key_from_text(const char *text, const char *passphrase,
-                                                   struct atl_pbs_key *ret_key, struct atl_error *err);
+enum atl_code atl_pbs_key_from_text(const char *text, const char *passphrase, struct atl_pbs_key *ret_key,
+                                    struct atl_error *err);
 /*
  * Calls fn with the text of each key file in `text`, until it fails. The text holds key files one after the
  * other, or a JSON list of objects that have one in the member "key". Errors: INVALID; those of fn.
  */
 typedef enum atl_code atl_pbs_key_text_fn(const char *text, void *user, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_key_text_fn *fn, void *user,
-                                                    struct atl_error *err);
+enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_key_text_fn *fn, void *user,
+                                     struct atl_error *err);
 /* Appends the JSON text of a key file without a passphrase. */
 void atl_pbs_key_to_text(const struct atl_pbs_key *key, struct atl_buf *out);
 

@@ -45,26 +45,25 @@ void atl_pbs_manifest_init(struct atl_pbs_manifest *manifest, const struct atl_p
 void atl_pbs_manifest_done(struct atl_pbs_manifest *manifest);
 
 /* Errors: INVALID the name; EXISTS; LIMIT. */
-ATL_MUST_CHECK enum atl_code atl_pbs_manifest_add(struct atl_pbs_manifest *manifest,
-                                                  const struct atl_pbs_file *file, struct atl_error *err);
+enum atl_code atl_pbs_manifest_add(struct atl_pbs_manifest *manifest, const struct atl_pbs_file *file,
+                                   struct atl_error *err);
 const struct atl_pbs_file *atl_pbs_manifest_find(const struct atl_pbs_manifest *manifest, const char *name);
 /* Adds the signature and the key's fingerprint. Call it after the last file. */
 void atl_pbs_manifest_sign(struct atl_pbs_manifest *manifest, const struct atl_pbs_key *key);
 
 /* Replaces the content of `blob` with the stored form, index.json.blob. Errors: LIMIT more than 16 MiB. */
-ATL_MUST_CHECK enum atl_code atl_pbs_manifest_encode(const struct atl_pbs_manifest *manifest,
-                                                     struct atl_buf *blob, struct atl_error *err);
+enum atl_code atl_pbs_manifest_encode(const struct atl_pbs_manifest *manifest, struct atl_buf *blob,
+                                      struct atl_error *err);
 /* Reads index.json.blob. Does not check the signature. Errors: INVALID. */
-ATL_MUST_CHECK enum atl_code atl_pbs_manifest_decode(const void *blob, size_t size,
-                                                     struct atl_pbs_manifest *ret_manifest,
-                                                     struct atl_error *err);
+enum atl_code atl_pbs_manifest_decode(const void *blob, size_t size, struct atl_pbs_manifest *ret_manifest,
+                                      struct atl_error *err);
 
 /*
  * Checks that `key` (may be NULL) can read the snapshot, and checks the signature. A snapshot that was made
  * without a key passes with any key. Errors: DENIED the key is missing or wrong, with the fingerprints;
  * INVALID the signature is wrong or missing.
  */
-ATL_MUST_CHECK enum atl_code atl_pbs_manifest_verify(const struct atl_pbs_manifest *manifest,
-                                                     const struct atl_pbs_key *key, struct atl_error *err);
+enum atl_code atl_pbs_manifest_verify(const struct atl_pbs_manifest *manifest, const struct atl_pbs_key *key,
+                                      struct atl_error *err);
 
 #endif

@@ -23,8 +23,8 @@ struct atl_nbd_option {
     uint32_t size; /* of the data that follows */
 };
 /* Returns false for a wrong magic number or too much data. */
-ATL_MUST_CHECK bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD],
-                                          struct atl_nbd_option *ret_option);
+[[nodiscard]] bool atl_nbd_option_decode(const uint8_t head[ATL_NBD_OPTION_HEAD],
+                                         struct atl_nbd_option *ret_option);
 /* True if the data of the option GO asks for this export. */
 bool atl_nbd_option_names(const uint8_t *data, size_t size, const char *name);
 /* True if the data of the option SET_META_CONTEXT asks for ATL_NBD_ALLOCATION. */
@@ -37,16 +37,16 @@ struct atl_nbd_read {
     size_t disk_size; /* the part of it that lies on the disk; zeros follow */
 };
 /* Returns false unless the request is a read that begins on the disk and is not too large. */
-ATL_MUST_CHECK bool atl_nbd_read_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
-                                        struct atl_nbd_read *ret_read);
+[[nodiscard]] bool atl_nbd_read_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
+                                       struct atl_nbd_read *ret_read);
 /* `error` is an errno value, or 0 if the data follows. */
 void atl_nbd_reply_encode(const struct atl_nbd_read *read, uint32_t error, uint8_t ret_reply[ATL_NBD_REPLY]);
 /* Replaces that reply after the option STRUCTURED_REPLY. The data follows. */
 void atl_nbd_data_head_encode(const struct atl_nbd_read *read, uint8_t ret_head[ATL_NBD_DATA_HEAD]);
 
 /* Returns false unless the request asks for the status of a range that begins on the disk. */
-ATL_MUST_CHECK bool atl_nbd_status_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
-                                          struct atl_nbd_read *ret_range);
+[[nodiscard]] bool atl_nbd_status_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
+                                         struct atl_nbd_read *ret_range);
 /*
  * Answers with the one extent that begins the range. A hole lacks the flag "zero": QEMU copies zeros from a
  * backing image, and skips only what is neither data nor zero.
@@ -60,7 +60,7 @@ constexpr int ATL_NBD_SINK_GREETING = 152;
 /* The old style of greeting, after which the requests begin at once. It offers to write zeros. */
 void atl_nbd_sink_greeting_encode(uint64_t disk_bytes, uint8_t ret_greeting[ATL_NBD_SINK_GREETING]);
 /* Returns false unless the request writes within the disk. The data follows, unless it is zeros. */
-ATL_MUST_CHECK bool atl_nbd_write_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
-                                         struct atl_nbd_read *ret_range, bool *ret_is_zeros);
+[[nodiscard]] bool atl_nbd_write_decode(const uint8_t request[ATL_NBD_REQUEST], uint64_t disk_bytes,
+                                        struct atl_nbd_read *ret_range, bool *ret_is_zeros);
 
 #endif

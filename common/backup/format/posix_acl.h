@@ -36,8 +36,8 @@ void atl_posix_acl_add(struct atl_posix_acl *acl, enum atl_posix_acl_tag tag, ui
 const struct atl_posix_acl_rule *atl_posix_acl_find(const struct atl_posix_acl *acl,
                                                     enum atl_posix_acl_tag tag);
 /* Returns false if the value is not an ACL. */
-ATL_MUST_CHECK bool atl_posix_acl_decode(const struct atl_pxar_xattr *xattr, struct atl_arena *arena,
-                                         struct atl_posix_acl *ret_acl);
+[[nodiscard]] bool atl_posix_acl_decode(const struct atl_pxar_xattr *xattr, struct atl_arena *arena,
+                                        struct atl_posix_acl *ret_acl);
 /* Sorts the rules, of which there is at least one. name is borrowed. */
 struct atl_pxar_xattr atl_posix_acl_encode(struct atl_posix_acl *acl, const char *name,
                                            struct atl_arena *arena);

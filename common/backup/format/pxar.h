@@ -95,11 +95,11 @@ void atl_pxar_reader_free(struct atl_pxar_reader **reader);
 
 /* Returns the next entry, a folder before its content, or NULL at the end. It is valid until the next entry.
  */
-ATL_MUST_CHECK enum atl_code atl_pxar_next(struct atl_pxar_reader *reader,
-                                           const struct atl_pxar_entry **ret_entry, struct atl_error *err);
+enum atl_code atl_pxar_next(struct atl_pxar_reader *reader, const struct atl_pxar_entry **ret_entry,
+                            struct atl_error *err);
 /* Reads the next bytes of the current file. Fills the buffer unless the file ends; 0 bytes at its end. */
-ATL_MUST_CHECK enum atl_code atl_pxar_read(struct atl_pxar_reader *reader, void *bytes, size_t size,
-                                           size_t *ret_size, struct atl_error *err);
+enum atl_code atl_pxar_read(struct atl_pxar_reader *reader, void *bytes, size_t size, size_t *ret_size,
+                            struct atl_error *err);
 /* Returns the offset of the header before the current file's content, in the stream that holds the content.
  */
 uint64_t atl_pxar_payload_offset(const struct atl_pxar_reader *reader);
@@ -108,16 +108,15 @@ uint64_t atl_pxar_payload_offset(const struct atl_pxar_reader *reader);
  * their whole paths. Extra slashes are ignored, and links are not followed: to read a hard link, seek a copy
  * of its `link`. Errors: ATL_E_ABSENT.
  */
-ATL_MUST_CHECK enum atl_code atl_pxar_seek(struct atl_pxar_reader *reader, const char *path,
-                                           struct atl_error *err);
+enum atl_code atl_pxar_seek(struct atl_pxar_reader *reader, const char *path, struct atl_error *err);
 /*
  * Calls fn for each entry directly in a folder, in archive order, until it fails. fn must not use this
  * reader. Errors: ATL_E_ABSENT no such folder.
  */
 typedef enum atl_code atl_pxar_entry_fn(const struct atl_pxar_entry *entry, void *user,
                                         struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pxar_list(struct atl_pxar_reader *reader, const char *path,
-                                           atl_pxar_entry_fn *fn, void *user, struct atl_error *err);
+enum atl_code atl_pxar_list(struct atl_pxar_reader *reader, const char *path, atl_pxar_entry_fn *fn,
+                            void *user, struct atl_error *err);
 
 /* --- writing --- */
 
@@ -139,11 +138,11 @@ void atl_pxar_writer_allow_unsorted(struct atl_pxar_writer *writer);
  * is a reference, pass its `size` bytes to _write() next.
  * Errors: ATL_E_INVALID wrong order, an invalid ACL, or the target of a hard link is not an earlier file.
  */
-ATL_MUST_CHECK enum atl_code atl_pxar_add(struct atl_pxar_writer *writer, const struct atl_pxar_entry *entry,
-                                          struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pxar_write(struct atl_pxar_writer *writer, const void *bytes, size_t size,
-                                            struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pxar_finish(struct atl_pxar_writer *writer, struct atl_error *err);
+enum atl_code atl_pxar_add(struct atl_pxar_writer *writer, const struct atl_pxar_entry *entry,
+                           struct atl_error *err);
+enum atl_code atl_pxar_write(struct atl_pxar_writer *writer, const void *bytes, size_t size,
+                             struct atl_error *err);
+enum atl_code atl_pxar_finish(struct atl_pxar_writer *writer, struct atl_error *err);
 
 /* A payload stream consists of a start mark, a header and the content for each file, and an end mark. */
 enum atl_pxar_payload { ATL_PXAR_PAYLOAD_START, ATL_PXAR_PAYLOAD_FILE, ATL_PXAR_PAYLOAD_END };

@@ -26,17 +26,16 @@ bool atl_pbs_namespace_valid(const char *ns); /* NULL and "" are the root */
 void atl_pbs_namespace_to_path(const char *ns, struct atl_buf *out);
 
 void atl_pbs_time_to_text(int64_t time, char ret_text[ATL_PBS_TIME_TEXT_SIZE]); /* clamps to the range */
-ATL_MUST_CHECK bool atl_pbs_time_from_text(const char *text, int64_t *ret_time);
+[[nodiscard]] bool atl_pbs_time_from_text(const char *text, int64_t *ret_time);
 
 /* Checks and copies the parts. Errors: INVALID, for "backup-type", "backup-id" or "backup-time". */
-ATL_MUST_CHECK enum atl_code atl_pbs_snapshot_init(struct atl_pbs_snapshot *snapshot, const char *type,
-                                                   const char *id, int64_t time, struct atl_error *err);
+enum atl_code atl_pbs_snapshot_init(struct atl_pbs_snapshot *snapshot, const char *type, const char *id,
+                                    int64_t time, struct atl_error *err);
 /* The text is "vm/100/2026-01-31T11:00:00Z". Errors: INVALID. */
 void atl_pbs_snapshot_to_text(const struct atl_pbs_snapshot *snapshot,
                               char ret_text[ATL_PBS_SNAPSHOT_TEXT_SIZE]);
-ATL_MUST_CHECK enum atl_code atl_pbs_snapshot_from_text(const char *text,
-                                                        struct atl_pbs_snapshot *ret_snapshot,
-                                                        struct atl_error *err);
+enum atl_code atl_pbs_snapshot_from_text(const char *text, struct atl_pbs_snapshot *ret_snapshot,
+                                         struct atl_error *err);
 
 enum atl_pbs_file_kind { ATL_PBS_FILE_OTHER, ATL_PBS_FILE_BLOB, ATL_PBS_FILE_FIXED, ATL_PBS_FILE_DYNAMIC };
 /* By the ending: .blob, .fidx, .didx. OTHER also for a name that is not valid. */

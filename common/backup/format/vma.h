@@ -35,14 +35,14 @@ struct atl_vma_header {
 };
 
 /* Returns the size of the whole header, which includes the prefix and is at most 32 MiB. */
-ATL_MUST_CHECK enum atl_code atl_vma_header_size(const uint8_t prefix[ATL_VMA_PREFIX], size_t *ret_size,
-                                                 struct atl_error *err);
+enum atl_code atl_vma_header_size(const uint8_t prefix[ATL_VMA_PREFIX], size_t *ret_size,
+                                  struct atl_error *err);
 /* The header points into `bytes`. */
-ATL_MUST_CHECK enum atl_code atl_vma_header_read(const uint8_t *bytes, size_t size,
-                                                 struct atl_vma_header *ret_header, struct atl_error *err);
+enum atl_code atl_vma_header_read(const uint8_t *bytes, size_t size, struct atl_vma_header *ret_header,
+                                  struct atl_error *err);
 /* Appends the header. Errors: ATL_E_LIMIT a file or the devices are too large. */
-ATL_MUST_CHECK enum atl_code atl_vma_header_write(const struct atl_vma_header *header, struct atl_buf *out,
-                                                  struct atl_error *err);
+enum atl_code atl_vma_header_write(const struct atl_vma_header *header, struct atl_buf *out,
+                                   struct atl_error *err);
 /* Returns the id of the device, or 0. */
 unsigned int atl_vma_find_device(const struct atl_vma_header *header, const char *name);
 uint64_t atl_vma_cluster_count(const struct atl_vma_device *device);
@@ -62,9 +62,9 @@ struct atl_vma_extent {
 };
 
 /* Succeeds only if every cluster lies in a device of the header. */
-ATL_MUST_CHECK enum atl_code atl_vma_extent_read(const struct atl_vma_header *header,
-                                                 const uint8_t head[ATL_VMA_EXTENT_HEAD],
-                                                 struct atl_vma_extent *ret_extent, struct atl_error *err);
+enum atl_code atl_vma_extent_read(const struct atl_vma_header *header,
+                                  const uint8_t head[ATL_VMA_EXTENT_HEAD], struct atl_vma_extent *ret_extent,
+                                  struct atl_error *err);
 /*
  * Adds a cluster to an extent that is not full, and appends its blocks that are not zero to `data`.
  * cluster: ATL_VMA_CLUSTER bytes, or NULL for zeros.
@@ -82,13 +82,11 @@ struct atl_vma_coverage {
     uint64_t counts[ATL_VMA_SLOTS];
 };
 /* Fails if a cluster appears twice. */
-ATL_MUST_CHECK enum atl_code atl_vma_coverage_add(struct atl_vma_coverage *coverage,
-                                                  const struct atl_vma_header *header,
-                                                  const struct atl_vma_extent *extent, struct atl_error *err);
+enum atl_code atl_vma_coverage_add(struct atl_vma_coverage *coverage, const struct atl_vma_header *header,
+                                   const struct atl_vma_extent *extent, struct atl_error *err);
 /* Fails if a cluster is missing. */
-ATL_MUST_CHECK enum atl_code atl_vma_coverage_check(const struct atl_vma_coverage *coverage,
-                                                    const struct atl_vma_header *header,
-                                                    struct atl_error *err);
+enum atl_code atl_vma_coverage_check(const struct atl_vma_coverage *coverage,
+                                     const struct atl_vma_header *header, struct atl_error *err);
 void atl_vma_coverage_done(struct atl_vma_coverage *coverage);
 
 #endif

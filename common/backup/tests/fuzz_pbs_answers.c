@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     atl_assert(code == ATL_OK);
     answer = atl_arena_strndup(&arena, (const char *)data, size);
     read_lists(client, &arena);
-    (void)!atl_pbs_get_status(client, &status, NULL);
-    (void)!atl_pbs_get_notes(client, &snapshot, &notes, NULL);
+    (void)atl_pbs_get_status(client, &status, NULL);
+    (void)atl_pbs_get_notes(client, &snapshot, &notes, NULL);
     return 0;
 }

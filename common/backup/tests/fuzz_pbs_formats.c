@@ -110,7 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct atl_pbs_key other;
     if (atl_pbs_key_from_text(text, cheap ? "open" : NULL, &other, NULL) == ATL_OK)
         atl_pbs_key_done(&other);
-    (void)!atl_pbs_key_texts_each(text, take_key_text, NULL, NULL);
+    (void)atl_pbs_key_texts_each(text, take_key_text, NULL, NULL);
     struct atl_pbs_snapshot snapshot;
     if (atl_pbs_snapshot_from_text(text, &snapshot, NULL) == ATL_OK) {
         char again[ATL_PBS_SNAPSHOT_TEXT_SIZE];

@@ -115,7 +115,7 @@ static void make_calls(struct atl_pbs_session *session)
     check_result(atl_pbs_index_append(&index, &digest, 1, &error), &error);
     check_result(atl_pbs_upload_close(&upload, &index, NULL, &error), &error);
     check_result(atl_pbs_session_get_chunk(session, &digest, &reply, &error), &error);
-    (void)!atl_pbs_session_locate(session, &digest, 1, &(uint64_t){0});
+    (void)atl_pbs_session_locate(session, &digest, 1, &(uint64_t){0});
     check_result(atl_pbs_session_finish(session, &error), &error);
 }
 

@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)check_entry(entry, NULL, NULL);
         is_writing = is_writing && atl_pxar_add(writer, &copy, NULL) == ATL_OK &&
                      atl_catalog_add(catalog, &copy, NULL) == ATL_OK;
-        (void)!atl_pxar_list(finder, entry->path, check_entry, NULL, NULL);
+        (void)atl_pxar_list(finder, entry->path, check_entry, NULL, NULL);
         if (atl_pxar_read(reader, content, sizeof content, &got, NULL) != ATL_OK)
             break;
         atl_assert(got <= entry->size);

@@ -18,9 +18,8 @@ struct atl_http_proxies {
 uint64_t atl_http_address_key(const struct atl_ip *address, uint64_t seed);
 
 /* Reads addresses and networks, separated by commas or blanks. Errors: ATL_E_INVALID, ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code atl_http_proxies_from_text(const char *text,
-                                                        struct atl_http_proxies *ret_proxies,
-                                                        struct atl_error *err);
+enum atl_code atl_http_proxies_from_text(const char *text, struct atl_http_proxies *ret_proxies,
+                                         struct atl_error *err);
 bool atl_http_proxies_trust(const struct atl_http_proxies *proxies, const struct atl_ip *address);
 
 /* The client of a request that came from peer. X-Forwarded-For is read from right to left for as long as the

@@ -21,17 +21,17 @@ struct atl_http_h1_scan {
  * size of the head including that line, or 0 while it is incomplete. Returns a fault for a line without CR
  * LF, too many lines or too many bytes.
  */
-ATL_MUST_CHECK const struct atl_http_fault *atl_http_h1_find_end(struct atl_http_h1_scan *scan,
-                                                                 const char *bytes, size_t length,
-                                                                 size_t *ret_size);
+[[nodiscard]] const struct atl_http_fault *atl_http_h1_find_end(struct atl_http_h1_scan *scan,
+                                                                const char *bytes, size_t length,
+                                                                size_t *ret_size);
 
 /*
  * Parses a complete head, as measured by atl_http_h1_find_end(), and copies its texts to the arena. Returns
  * NULL on success. After a fault the connection cannot be used further.
  */
-ATL_MUST_CHECK const struct atl_http_fault *atl_http_h1_parse(const char *bytes, size_t size,
-                                                              struct atl_arena *arena,
-                                                              struct atl_http_head *head);
+[[nodiscard]] const struct atl_http_fault *atl_http_h1_parse(const char *bytes, size_t size,
+                                                             struct atl_arena *arena,
+                                                             struct atl_http_head *head);
 
 /* The fault of a head that lacks only the header Host. Such a head is parsed completely. */
 extern const struct atl_http_fault atl_http_no_host;

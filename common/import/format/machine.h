@@ -56,10 +56,10 @@ struct atl_machine {
 };
 
 /* Errors: ATL_E_INVALID there are too many. */
-ATL_MUST_CHECK enum atl_code atl_machine_add_disk(struct atl_machine *machine, struct atl_machine_disk disk,
-                                                  struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_machine_add_nic(struct atl_machine *machine, struct atl_machine_nic nic,
-                                                 struct atl_error *err);
+enum atl_code atl_machine_add_disk(struct atl_machine *machine, struct atl_machine_disk disk,
+                                   struct atl_error *err);
+enum atl_code atl_machine_add_nic(struct atl_machine *machine, struct atl_machine_nic nic,
+                                  struct atl_error *err);
 
 /* type: see ImportWarning in import.proto. key and value may be NULL. The texts are borrowed. */
 Atoll__Storage__V1__ImportWarning *atl_machine_warning(const char *type, const char *key, const char *value,
@@ -81,12 +81,10 @@ const char *atl_machine_ostype(const char *name);
  * Chooses settings and drives with which the guest is likely to boot. The result lives in the machine's
  * arena, and the volid of each disk is its `file`. Errors: ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code atl_machine_translate(struct atl_machine *machine, const char *source,
-                                                   Atoll__Storage__V1__ImportMetadata **ret_metadata,
-                                                   struct atl_error *err);
+enum atl_code atl_machine_translate(struct atl_machine *machine, const char *source,
+                                    Atoll__Storage__V1__ImportMetadata **ret_metadata, struct atl_error *err);
 /* The part of it that sets `disks`, `scsihw` and `boot`. */
-ATL_MUST_CHECK enum atl_code atl_machine_assign_drives(struct atl_machine *machine,
-                                                       Atoll__Storage__V1__ImportMetadata *metadata,
-                                                       struct atl_error *err);
+enum atl_code atl_machine_assign_drives(struct atl_machine *machine,
+                                        Atoll__Storage__V1__ImportMetadata *metadata, struct atl_error *err);
 
 #endif

@@ -9,8 +9,8 @@
  * Fills a machine that has only its arena, and may have the wanted `configuration`. The file of each disk is
  * relative, and never above the folder of the OVF file. Errors: ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code atl_ovf_read(const struct atl_xml *envelope, struct atl_machine *machine,
-                                          struct atl_error *err);
+enum atl_code atl_ovf_read(const struct atl_xml *envelope, struct atl_machine *machine,
+                           struct atl_error *err);
 
 /* --- for this folder --- */
 

@@ -206,9 +206,9 @@ struct atl_subject {
  * `token` is the part after the '!', or NULL. Texts and memo live in the arena.
  * Errors: ATL_E_UNAUTHENTICATED.
  */
-ATL_MUST_CHECK enum atl_code atl_subject_init(struct atl_subject *subject, const struct atl_acl *acl,
-                                              const char *user, const char *token, int64_t now,
-                                              struct atl_arena *arena, struct atl_error *err);
+enum atl_code atl_subject_init(struct atl_subject *subject, const struct atl_acl *acl, const char *user,
+                               const char *token, int64_t now, struct atl_arena *arena,
+                               struct atl_error *err);
 
 /* Prepares a user or token id without checking that it exists, is enabled or has not expired. */
 void atl_subject_assume(struct atl_subject *subject, const struct atl_acl *acl, const char *id,
@@ -234,16 +234,16 @@ bool atl_subject_may(struct atl_subject *subject, const char *path, atl_privs an
  * Requires one of the named privileges (NULL-terminated). The error is "Permission check failed (PATH,
  * PRIV)".
  */
-ATL_MUST_CHECK enum atl_code atl_subject_need(struct atl_subject *subject, const char *path,
-                                              const char *const *any, struct atl_error *err);
+enum atl_code atl_subject_need(struct atl_subject *subject, const char *path, const char *const *any,
+                               struct atl_error *err);
 
 /*
  * Evaluates a method's permission against its parameters. If subject is NULL (not logged in), only `world`
  * passes.
  * Errors: ATL_E_UNAUTHENTICATED a login is required; ATL_E_DENIED, with the text that clients expect.
  */
-ATL_MUST_CHECK enum atl_code atl_perm_check(const struct atl_perm *perm, const struct atl_message *table,
-                                            const ProtobufCMessage *input, struct atl_subject *subject,
-                                            struct atl_arena *arena, struct atl_error *err);
+enum atl_code atl_perm_check(const struct atl_perm *perm, const struct atl_message *table,
+                             const ProtobufCMessage *input, struct atl_subject *subject,
+                             struct atl_arena *arena, struct atl_error *err);
 
 #endif

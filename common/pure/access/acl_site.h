@@ -14,7 +14,6 @@ bool atl_subject_administers(struct atl_subject *subject, const char *path);
  * Passes if the subject has any right on the site or on a part of it. The site need not exist, and only such
  * a subject may learn whether it does. Errors: ATL_E_DENIED.
  */
-ATL_MUST_CHECK enum atl_code atl_subject_require_site(struct atl_subject *subject, const char *site,
-                                                      struct atl_error *err);
+enum atl_code atl_subject_require_site(struct atl_subject *subject, const char *site, struct atl_error *err);
 
 #endif

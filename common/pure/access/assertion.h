@@ -40,15 +40,14 @@ void atl_assertion_public(const uint8_t key[ATL_KEY_SIZE], uint8_t ret_public[AT
  * atl_assertion_verify(). Texts live in the arena.
  * Errors: ATL_E_UNAUTHENTICATED the assertion is malformed.
  */
-ATL_MUST_CHECK enum atl_code atl_assertion_read(const uint8_t *bytes, size_t size, struct atl_arena *arena,
-                                                struct atl_assertion *ret, struct atl_error *err);
+enum atl_code atl_assertion_read(const uint8_t *bytes, size_t size, struct atl_arena *arena,
+                                 struct atl_assertion *ret, struct atl_error *err);
 
 /*
  * Verifies the signature with one public key, and the validity period. Tolerates a clock that is 30 s behind
  * the issuer's. Errors: ATL_E_UNAUTHENTICATED.
  */
-ATL_MUST_CHECK enum atl_code atl_assertion_verify(const uint8_t *bytes, size_t size,
-                                                  const uint8_t public_key[ATL_KEY_SIZE], int64_t now,
-                                                  struct atl_error *err);
+enum atl_code atl_assertion_verify(const uint8_t *bytes, size_t size, const uint8_t public_key[ATL_KEY_SIZE],
+                                   int64_t now, struct atl_error *err);
 
 #endif

@@ -14,7 +14,7 @@ constexpr int ATL_LOGOUTS_MAX = 4096;
 bool atl_logouts_has(const char *list, size_t size, uint64_t session);
 
 /* Writes the list with the session and without expired entries. Returns false if the list is full. */
-ATL_MUST_CHECK bool atl_logouts_add(const char *list, size_t size, uint64_t session, int64_t now,
-                                    struct atl_buf *out);
+[[nodiscard]] bool atl_logouts_add(const char *list, size_t size, uint64_t session, int64_t now,
+                                   struct atl_buf *out);
 
 #endif

@@ -39,8 +39,7 @@ struct atl_list atl_retired_owners(const struct atl_acl *acl, uint32_t vmid, str
  * Checks that the subject may give the id to a new guest: as a former owner, with Datastore.Allocate on the
  * storages, or because it can already read the id's backups and volumes. Errors: ATL_E_DENIED.
  */
-ATL_MUST_CHECK enum atl_code atl_retired_check(const struct atl_retired *retired, uint32_t vmid,
-                                               struct atl_subject *subject, struct atl_arena *arena,
-                                               struct atl_error *err);
+enum atl_code atl_retired_check(const struct atl_retired *retired, uint32_t vmid, struct atl_subject *subject,
+                                struct atl_arena *arena, struct atl_error *err);
 
 #endif

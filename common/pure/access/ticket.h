@@ -43,9 +43,8 @@ char *atl_ticket_create(const char *prefix, const char *user, int64_t now, struc
  * SubjectPublicKeyInfo.
  * Errors: ATL_E_UNAUTHENTICATED, with the same text for every cause.
  */
-ATL_MUST_CHECK enum atl_code atl_ticket_check(const char *ticket, const char *prefix, int64_t now,
-                                              struct atl_ticket_key key, struct atl_arena *arena,
-                                              const char **ret_user, struct atl_error *err);
+enum atl_code atl_ticket_check(const char *ticket, const char *prefix, int64_t now, struct atl_ticket_key key,
+                               struct atl_arena *arena, const char **ret_user, struct atl_error *err);
 
 /* Returns the session id that a verified ticket carries, or 0. */
 uint64_t atl_ticket_session(const char *ticket);
@@ -69,8 +68,8 @@ struct atl_token_text {
     const char *id;
     const char *secret;
 };
-ATL_MUST_CHECK enum atl_code atl_token_split(const char *text, struct atl_arena *arena,
-                                             struct atl_token_text *ret, struct atl_error *err);
+enum atl_code atl_token_split(const char *text, struct atl_arena *arena, struct atl_token_text *ret,
+                              struct atl_error *err);
 
 /* The secret of a token as a UUID (version 4) out of 16 random bytes. */
 void atl_token_secret(const uint8_t random[16], char ret_text[ATL_TOKEN_SECRET_SIZE + 1]);

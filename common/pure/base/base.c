@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-__attribute__((weak)) ATL_NORETURN void atl_assert_failed(const char *condition, const char *file, int line)
+__attribute__((weak)) [[noreturn]] void atl_assert_failed(const char *condition, const char *file, int line)
 {
     (void)fprintf(stderr, "<2>assertion failed: %s at %s:%d\n", condition, file, line);
     abort();

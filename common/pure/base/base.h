@@ -15,10 +15,7 @@ constexpr atl_ns ATL_SECOND = 1000 * ATL_MS;
 constexpr atl_ns ATL_MINUTE = 60 * ATL_SECOND;
 constexpr atl_ns ATL_HOUR = 60 * ATL_MINUTE;
 
-#define ATL_MUST_CHECK        __attribute__((warn_unused_result))
 #define ATL_PRINTF(fmt, args) __attribute__((format(printf, fmt, args)))
-#define ATL_NORETURN          __attribute__((noreturn))
-#define ATL_UNUSED            __attribute__((unused))
 #define ATL_CLEANUP(fn)       __attribute__((cleanup(fn)))
 #define ATL_COUNT(array)      (sizeof(array) / sizeof((array)[0]))
 
@@ -44,7 +41,7 @@ constexpr atl_ns ATL_HOUR = 60 * ATL_MINUTE;
     } while (0)
 
 /* Prints the broken assertion to stderr and aborts. A test may link its own. */
-ATL_NORETURN void atl_assert_failed(const char *condition, const char *file, int line);
+[[noreturn]] void atl_assert_failed(const char *condition, const char *file, int line);
 
 /*
  * Heap allocation for shells. Aborts when out of memory; the supervisor then restarts the service, and its

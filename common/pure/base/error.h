@@ -6,7 +6,7 @@
 #include "pure/base/coded.h"
 
 /* The canonical codes of gRPC, under our names; their numbers travel on the bus. */
-enum atl_code {
+enum [[nodiscard]] atl_code {
     ATL_OK = 0,
     ATL_E_CANCELLED = 1,
     ATL_E_UNKNOWN = 2,

@@ -18,12 +18,11 @@ struct atl_upid {
 };
 
 /* Errors: ATL_E_INVALID, field "upid". */
-ATL_MUST_CHECK enum atl_code atl_upid_from_text(const char *text, struct atl_upid *ret_upid,
-                                                struct atl_error *err);
+enum atl_code atl_upid_from_text(const char *text, struct atl_upid *ret_upid, struct atl_error *err);
 
 /* Errors: ATL_E_INVALID a part contains invalid bytes, or the UPID is too long. */
-ATL_MUST_CHECK enum atl_code atl_upid_to_text(const struct atl_upid *upid, char ret_text[ATL_UPID_MAX],
-                                              struct atl_error *err);
+enum atl_code atl_upid_to_text(const struct atl_upid *upid, char ret_text[ATL_UPID_MAX],
+                               struct atl_error *err);
 
 /* The token's name in the owner of a task: "ci" in "ann@pve!ci". NULL if the owner is a user. */
 const char *atl_upid_token(const char *owner);

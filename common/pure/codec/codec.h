@@ -24,15 +24,13 @@ struct atl_param {
 
 /* Splits application/x-www-form-urlencoded text (query or body) on & and ;, decoding %XX and +.
  * Errors: ATL_E_INVALID bad escape, NUL or bad UTF-8 in a value; ATL_E_LIMIT more than 1024 pairs. */
-ATL_MUST_CHECK enum atl_code atl_form_params(const char *text, size_t length, struct atl_arena *arena,
-                                             struct atl_param **ret_params, size_t *ret_count,
-                                             struct atl_error *err);
+enum atl_code atl_form_params(const char *text, size_t length, struct atl_arena *arena,
+                              struct atl_param **ret_params, size_t *ret_count, struct atl_error *err);
 
 /* Reads a JSON object into the same list: arrays become repeated names, nested objects are refused.
  * Depth, size and UTF-8 are checked; duplicate keys are kept, so that decoding can refuse them. */
-ATL_MUST_CHECK enum atl_code atl_json_params(const char *text, size_t length, struct atl_arena *arena,
-                                             struct atl_param **ret_params, size_t *ret_count,
-                                             struct atl_error *err);
+enum atl_code atl_json_params(const char *text, size_t length, struct atl_arena *arena,
+                              struct atl_param **ret_params, size_t *ret_count, struct atl_error *err);
 
 /*
  * Makes a message out of parameters: types, booleans (0 1 yes no on off true false), numbers, lists, numbered
@@ -41,10 +39,9 @@ ATL_MUST_CHECK enum atl_code atl_json_params(const char *text, size_t length, st
  * not check limits: atl_validate() does. Errors: ATL_E_INVALID, with every fault in errors; the message is
  * then NULL.
  */
-ATL_MUST_CHECK enum atl_code atl_params_decode(const struct atl_message *table,
-                                               const struct atl_param *params, size_t count,
-                                               struct atl_arena *arena, ProtobufCMessage **ret_message,
-                                               struct atl_errors *errors);
+enum atl_code atl_params_decode(const struct atl_message *table, const struct atl_param *params, size_t count,
+                                struct atl_arena *arena, ProtobufCMessage **ret_message,
+                                struct atl_errors *errors);
 
 /* The inverse, for clients: a message as parameters, canonical order, property strings as text. */
 void atl_params_encode(const struct atl_message *table, const ProtobufCMessage *message,
@@ -59,8 +56,8 @@ void atl_form_encode(const struct atl_param *params, size_t count, struct atl_bu
  * Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED if the only faults are known but unimplemented parameters. In
  * both cases, `errors` names the parameters.
  */
-ATL_MUST_CHECK enum atl_code atl_validate(const struct atl_message *table, const ProtobufCMessage *message,
-                                          struct atl_errors *errors);
+enum atl_code atl_validate(const struct atl_message *table, const ProtobufCMessage *message,
+                           struct atl_errors *errors);
 
 /* --- JSON answers --- */
 
@@ -80,17 +77,16 @@ void atl_json_string(struct atl_buf *out, const char *text, size_t length);
 
 /* The inverse of atl_json_encode for clients (the command line): reads the data of an answer back. Unknown
  * keys are skipped. */
-ATL_MUST_CHECK enum atl_code atl_json_decode(const struct atl_message *table, const char *text, size_t length,
-                                             struct atl_arena *arena, ProtobufCMessage **ret_message,
-                                             struct atl_error *err);
+enum atl_code atl_json_decode(const struct atl_message *table, const char *text, size_t length,
+                              struct atl_arena *arena, ProtobufCMessage **ret_message, struct atl_error *err);
 
 /* --- property strings --- */
 
 /* `key=value,key=value` with a default key, aliases and key aliases. `field` names the parameter in errors.
  */
-ATL_MUST_CHECK enum atl_code atl_property_decode(const struct atl_message *table, const char *text,
-                                                 const char *field, struct atl_arena *arena,
-                                                 ProtobufCMessage **ret_message, struct atl_errors *errors);
+enum atl_code atl_property_decode(const struct atl_message *table, const char *text, const char *field,
+                                  struct atl_arena *arena, ProtobufCMessage **ret_message,
+                                  struct atl_errors *errors);
 /* Canonical: the default key first and bare, then the order of the proto. A message with a key_order field
  * keeps the order and the keys that it was read with. */
 void atl_property_encode(const struct atl_message *table, const ProtobufCMessage *message,
@@ -121,10 +117,9 @@ struct atl_section {
     uint32_t line; /* line number of the header, from 1; 0: none */
 };
 
-ATL_MUST_CHECK enum atl_code atl_guest_decode(const struct atl_message *table, const char *text,
-                                              size_t length, struct atl_arena *arena,
-                                              struct atl_section **ret_sections, size_t *ret_count,
-                                              struct atl_errors *errors);
+enum atl_code atl_guest_decode(const struct atl_message *table, const char *text, size_t length,
+                               struct atl_arena *arena, struct atl_section **ret_sections, size_t *ret_count,
+                               struct atl_errors *errors);
 void atl_guest_encode(const struct atl_message *table, const struct atl_section *sections, size_t count,
                       struct atl_buf *out);
 /* Removes all unknown lines with this key. Returns the last value, or NULL. */
@@ -137,10 +132,10 @@ void atl_section_add(struct atl_section *section, const char *key, const char *v
  * A section file (storage.cfg, jobs.cfg): `type: id`, then indented `key value` lines. One table serves all
  * types; the type and id are the fields named `type_field` and `id_field` of the message.
  */
-ATL_MUST_CHECK enum atl_code atl_sections_decode(const struct atl_message *table, const char *type_field,
-                                                 const char *id_field, const char *text, size_t length,
-                                                 struct atl_arena *arena, struct atl_section **ret_sections,
-                                                 size_t *ret_count, struct atl_errors *errors);
+enum atl_code atl_sections_decode(const struct atl_message *table, const char *type_field,
+                                  const char *id_field, const char *text, size_t length,
+                                  struct atl_arena *arena, struct atl_section **ret_sections,
+                                  size_t *ret_count, struct atl_errors *errors);
 void atl_sections_encode(const struct atl_message *table, const char *type_field, const char *id_field,
                          const struct atl_section *sections, size_t count, struct atl_buf *out);
 

@@ -26,8 +26,8 @@ struct atl_preview_choice {
  * Chooses the method to call, and takes `preview` out of a copy of the parameters. For a method without a
  * preview it stays, so the codec refuses it. Errors: ATL_E_INVALID it is repeated, or is no boolean.
  */
-ATL_MUST_CHECK enum atl_code atl_preview_choose(struct atl_preview_choice *choice, struct atl_arena *arena,
-                                                struct atl_errors *errors);
+enum atl_code atl_preview_choose(struct atl_preview_choice *choice, struct atl_arena *arena,
+                                 struct atl_errors *errors);
 /* True if these parameters choose the preview. */
 bool atl_preview_is_chosen(const struct atl_rpc *rpc, const struct atl_param *params, size_t count);
 

@@ -19,16 +19,13 @@ struct atl_remote_request {
  * Writes the request of a method that has a path. It does not validate the request.
  * Errors: ATL_E_INVALID a parameter of the path is missing, or would lead to another method.
  */
-ATL_MUST_CHECK enum atl_code atl_remote_request_write(const struct atl_rpc *rpc,
-                                                      const ProtobufCMessage *input, struct atl_arena *arena,
-                                                      struct atl_remote_request *ret_request,
-                                                      struct atl_error *err);
+enum atl_code atl_remote_request_write(const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                       struct atl_arena *arena, struct atl_remote_request *ret_request,
+                                       struct atl_error *err);
 /* Writes the same request from parameters, which may include some that the method lacks here. */
-ATL_MUST_CHECK enum atl_code atl_remote_params_write(const struct atl_rpc *rpc,
-                                                     const struct atl_param *params, size_t count,
-                                                     struct atl_arena *arena,
-                                                     struct atl_remote_request *ret_request,
-                                                     struct atl_error *err);
+enum atl_code atl_remote_params_write(const struct atl_rpc *rpc, const struct atl_param *params, size_t count,
+                                      struct atl_arena *arena, struct atl_remote_request *ret_request,
+                                      struct atl_error *err);
 
 /*
  * Reads the body of a successful answer, {"data":...}, into a message of `rpc->output`. It checks no limit,
@@ -40,9 +37,9 @@ ATL_MUST_CHECK enum atl_code atl_remote_params_write(const struct atl_rpc *rpc,
  *
  * Errors: ATL_E_STATE the data has another shape than the reply, or a row of a list has.
  */
-ATL_MUST_CHECK enum atl_code atl_remote_reply_read(const struct atl_rpc *rpc, const char *body, size_t length,
-                                                   struct atl_arena *arena,
-                                                   const ProtobufCMessage **ret_reply, struct atl_error *err);
+enum atl_code atl_remote_reply_read(const struct atl_rpc *rpc, const char *body, size_t length,
+                                    struct atl_arena *arena, const ProtobufCMessage **ret_reply,
+                                    struct atl_error *err);
 
 struct atl_params {
     struct atl_param *items;

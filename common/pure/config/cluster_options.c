@@ -93,8 +93,8 @@ void atl_cluster_options_warn_refused(const Atoll__Cluster__V1__Datacenter *opti
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_errors *errors = atl_arena_new(&arena, struct atl_errors);
-    (void)!atl_validate(&atl_msg_cluster_v1_Datacenter, &options->base, errors);
-    (void)!atl_cluster_options_check(options, errors);
+    (void)atl_validate(&atl_msg_cluster_v1_Datacenter, &options->base, errors);
+    (void)atl_cluster_options_check(options, errors);
     for (size_t i = 0; i < errors->count; i++)
         atl_warnings_add(warnings, 0, errors->items[i].field, "%s; the value has no effect",
                          errors->items[i].text);

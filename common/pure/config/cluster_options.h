@@ -28,8 +28,8 @@ char *atl_cluster_replication_network(const char *text, struct atl_arena *arena)
  * Checks what the schema cannot check.
  * Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED. In both cases, `errors` names the options.
  */
-ATL_MUST_CHECK enum atl_code atl_cluster_options_check(const Atoll__Cluster__V1__Datacenter *options,
-                                                       struct atl_errors *errors);
+enum atl_code atl_cluster_options_check(const Atoll__Cluster__V1__Datacenter *options,
+                                        struct atl_errors *errors);
 
 /* Warns about each value of a file that the API would refuse. */
 void atl_cluster_options_warn_refused(const Atoll__Cluster__V1__Datacenter *options,

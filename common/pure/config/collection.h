@@ -72,8 +72,7 @@ struct atl_objects {
 enum atl_code atl_objects_read(struct atl_objects *objects, const char *bytes, size_t size,
                                struct atl_error *err);
 /* Repeats the failure of atl_objects_read(). */
-ATL_MUST_CHECK enum atl_code atl_objects_check_readable(const struct atl_objects *objects,
-                                                        struct atl_error *err);
+enum atl_code atl_objects_check_readable(const struct atl_objects *objects, struct atl_error *err);
 void atl_objects_write(const struct atl_objects *objects, struct atl_buf *out);
 
 /* Returns the first section with this id, even a faulty one or one of another type; or NULL. */
@@ -81,8 +80,8 @@ struct atl_section *atl_objects_find(const struct atl_objects *objects, const ch
 /* Returns the message of that section, or NULL. */
 void *atl_objects_get(const struct atl_objects *objects, const char *id);
 /* Finds a usable object of the collection's type. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code atl_objects_require(const struct atl_objects *objects, const char *id,
-                                                 struct atl_section **ret_section, struct atl_error *err);
+enum atl_code atl_objects_require(const struct atl_objects *objects, const char *id,
+                                  struct atl_section **ret_section, struct atl_error *err);
 
 /* These three check nothing. They take sections of the current array. */
 struct atl_section *atl_objects_add(struct atl_objects *objects, const char *type, const char *id);
@@ -119,8 +118,8 @@ struct atl_change {
  * Errors: ATL_E_EXISTS; ATL_E_ABSENT; ATL_E_CONFLICT another digest; ATL_E_INVALID, with the parameter;
  * ATL_E_LIMIT; ATL_E_STATE the file is not text; those of the hooks.
  */
-ATL_MUST_CHECK enum atl_code atl_objects_change(struct atl_objects *objects, struct atl_change *change,
-                                                struct atl_error *err);
+enum atl_code atl_objects_change(struct atl_objects *objects, struct atl_change *change,
+                                 struct atl_error *err);
 
 /* The files that a commit writes. */
 struct atl_writes {
@@ -147,9 +146,8 @@ struct atl_query {
  * Builds the answer. A row has the object's settings, id and digest, as far as its message has such fields.
  * The parameter `type` filters a list. Errors: ATL_E_ABSENT.
  */
-ATL_MUST_CHECK enum atl_code atl_objects_show(const struct atl_objects *objects,
-                                              const struct atl_query *query, ProtobufCMessage **ret_output,
-                                              struct atl_error *err);
+enum atl_code atl_objects_show(const struct atl_objects *objects, const struct atl_query *query,
+                               ProtobufCMessage **ret_output, struct atl_error *err);
 
 /* --- parts for settings that are stored in another form --- */
 
@@ -161,7 +159,7 @@ struct atl_deletion {
     bool is_set; /* by the same request */
 };
 /* Fails with ATL_E_INVALID unless the setting can be deleted. */
-ATL_MUST_CHECK enum atl_code atl_deletion_check(struct atl_deletion deletion, struct atl_error *err);
+enum atl_code atl_deletion_check(struct atl_deletion deletion, struct atl_error *err);
 
 /* Makes a message of another type from the parameters that both have. Returns NULL if they do not fit. */
 void *atl_message_convert(const struct atl_message *from_table, const ProtobufCMessage *from,

@@ -100,7 +100,7 @@ void atl_users_add(struct atl_users *users, const struct atl_use *use, struct at
 void atl_users_add_file(struct atl_users *users, const struct atl_linked_file *file,
                         enum atl_object_kind kind, const char *name);
 /* Fails with ATL_E_STATE if the object has users. */
-ATL_MUST_CHECK enum atl_code atl_users_check(const struct atl_users *users, enum atl_object_kind kind,
-                                             const char *name, struct atl_error *err);
+enum atl_code atl_users_check(const struct atl_users *users, enum atl_object_kind kind, const char *name,
+                              struct atl_error *err);
 
 #endif

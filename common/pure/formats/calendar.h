@@ -24,8 +24,7 @@ struct atl_calendar {
 };
 
 /* Errors: ATL_E_INVALID for the field "schedule". */
-ATL_MUST_CHECK enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_calendar,
-                                                struct atl_error *err);
+enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_calendar, struct atl_error *err);
 
 struct atl_date {
     int year;

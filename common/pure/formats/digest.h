@@ -16,7 +16,6 @@ void atl_digest(const char *text, size_t length, char ret_digest[ATL_DIGEST_SIZE
  * Checks that the file is unchanged since the client read it. Skips the check if `expected` is NULL or "".
  * Errors: ATL_E_CONFLICT, with the text that clients expect.
  */
-ATL_MUST_CHECK enum atl_code atl_digest_check(const char *digest, const char *expected,
-                                              struct atl_error *err);
+enum atl_code atl_digest_check(const char *digest, const char *expected, struct atl_error *err);
 
 #endif

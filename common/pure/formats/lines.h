@@ -22,8 +22,8 @@ struct atl_lines {
 };
 
 /* Decodes the bytes as atl_text_decode() does. Errors: ATL_E_INVALID, and then there are no lines. */
-ATL_MUST_CHECK enum atl_code atl_lines_init(struct atl_lines *lines, const void *bytes, size_t size,
-                                            struct atl_arena *arena, struct atl_warnings *warnings);
+enum atl_code atl_lines_init(struct atl_lines *lines, const void *bytes, size_t size, struct atl_arena *arena,
+                             struct atl_warnings *warnings);
 
 /*
  * Returns the next line, or NULL after the last. Empty lines and comments are returned too. Keeps the

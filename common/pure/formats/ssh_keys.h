@@ -9,7 +9,7 @@
 const char *atl_ssh_keys_read(const void *bytes, size_t size, struct atl_warnings *warnings);
 
 /* Checks the value of a parameter, which may be NULL. Errors: ATL_E_INVALID, naming the parameter. */
-ATL_MUST_CHECK enum atl_code atl_ssh_keys_check(const char *name, const char *value, bool url_encoded,
-                                                struct atl_error *err);
+enum atl_code atl_ssh_keys_check(const char *name, const char *value, bool url_encoded,
+                                 struct atl_error *err);
 
 #endif

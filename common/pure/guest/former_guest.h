@@ -54,9 +54,8 @@ struct atl_backup_owner {
  * subject is restoring the backup under its own id, and the caller checks the right to do that. Errors:
  * ATL_E_DENIED.
  */
-ATL_MUST_CHECK enum atl_code atl_backup_owner_check(const struct atl_backup_owner *owner,
-                                                    struct atl_subject *subject, bool is_restore,
-                                                    struct atl_error *err);
+enum atl_code atl_backup_owner_check(const struct atl_backup_owner *owner, struct atl_subject *subject,
+                                     bool is_restore, struct atl_error *err);
 
 /* True if the guest of the backup and the guest `vmid` are in the same pool and have the same permissions. */
 bool atl_backup_owner_matches(const struct atl_backup_owner *owner, const struct atl_acl *acl, uint32_t vmid);

@@ -33,8 +33,8 @@ struct atl_retained {
  * Parses "keep-last=3,keep-daily=7" or "keep-all=1". NULL and "" keep everything.
  * Errors: ATL_E_INVALID, for the parameter prune-backups.
  */
-ATL_MUST_CHECK enum atl_code atl_retention_parse(const char *text, struct atl_retention *ret_retention,
-                                                 struct atl_error *err);
+enum atl_code atl_retention_parse(const char *text, struct atl_retention *ret_retention,
+                                  struct atl_error *err);
 
 bool atl_retention_keeps_all(const struct atl_retention *retention);
 

@@ -7,7 +7,7 @@
 
 static void echo(struct atl_request *request, const ProtobufCMessage *input, void *)
 {
-    atl_request_reply(request, input);
+    (void)atl_request_reply(request, input);
 }
 
 static const struct atl_handler handlers[] = {{"Echo", echo}, {"Count", echo}};

@@ -19,9 +19,8 @@ struct gateway_commands {
 
 /* Checks all commands, so that a mistake in one runs none. The result lives in the arena. Errors:
  * ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code gateway_batch_parse(const struct gateway_router *router, const char *node,
-                                                 const char *text, struct atl_arena *arena,
-                                                 struct gateway_commands *ret_commands,
-                                                 struct atl_error *err);
+enum atl_code gateway_batch_parse(const struct gateway_router *router, const char *node, const char *text,
+                                  struct atl_arena *arena, struct gateway_commands *ret_commands,
+                                  struct atl_error *err);
 
 #endif

@@ -49,8 +49,8 @@ struct gateway_multipart {
 };
 
 /* Initializes a reader with the boundary from a Content-Type. Returns NULL on success. */
-ATL_MUST_CHECK const struct atl_http_fault *gateway_multipart_init(struct gateway_multipart *reader,
-                                                                   const char *content_type);
+[[nodiscard]] const struct atl_http_fault *gateway_multipart_init(struct gateway_multipart *reader,
+                                                                  const char *content_type);
 
 /*
  * Consumes *ret_used bytes, up to the next event. Call it again with the rest until it returns

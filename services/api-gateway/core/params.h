@@ -18,11 +18,9 @@ struct gateway_params {
  * dropped if the values are equal, and is an error otherwise. Errors: ATL_E_INVALID, with details in
  * `errors`.
  */
-ATL_MUST_CHECK enum atl_code gateway_params_merge(const struct gateway_match *match,
-                                                  const struct gateway_params *query,
-                                                  const struct gateway_params *body, struct atl_arena *arena,
-                                                  struct gateway_params *ret_params,
-                                                  struct atl_errors *errors);
+enum atl_code gateway_params_merge(const struct gateway_match *match, const struct gateway_params *query,
+                                   const struct gateway_params *body, struct atl_arena *arena,
+                                   struct gateway_params *ret_params, struct atl_errors *errors);
 
 /* The first value of that name, or NULL. */
 const char *gateway_params_find(const struct gateway_params *params, const char *name);

@@ -134,7 +134,7 @@ static void authenticate(struct atl_request *request, const ProtobufCMessage *me
     reply.user = name;
     reply.token = input->token != NULL ? token : NULL;
     reply.expires = atl_clock_wall_seconds() + backend->lifetime;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void login(struct atl_request *request, const ProtobufCMessage *message, void *)
@@ -152,7 +152,7 @@ static void login(struct atl_request *request, const ProtobufCMessage *message, 
     reply.ticket = ticket;
     reply.csrfpreventiontoken = csrf;
     reply.cap = cap;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void version(struct atl_request *request, const ProtobufCMessage *, void *)
@@ -164,7 +164,7 @@ static void version(struct atl_request *request, const ProtobufCMessage *, void 
     reply.version = number;
     reply.release = release;
     reply.repoid = id;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static Atoll__Cluster__V1__ResourcesRow *make_row(struct atl_arena *arena, uint32_t vmid)
@@ -205,7 +205,7 @@ static void resources(struct atl_request *request, const ProtobufCMessage *messa
     reply.entry = rows;
     if (input->type != NULL)
         reply.n_entry = strcmp(input->type, "vm") == 0 ? ROWS_MAX : ROWS_MAX / 10;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- compute-agent: the guest id selects the behaviour --- */
@@ -232,7 +232,7 @@ static void status(struct atl_request *request, const ProtobufCMessage *message,
     char state[] = "running";
     Atoll__Qemu__V1__GetStatusReply reply = ATOLL__QEMU__V1__GET_STATUS_REPLY__INIT;
     reply.status = state;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_upid(struct atl_request *request, const char *what, uint64_t number)
@@ -241,7 +241,7 @@ static void reply_upid(struct atl_request *request, const char *what, uint64_t n
     reply.upid =
         atl_arena_format(atl_request_arena(request),
                          "UPID:n:00000001:00000001:00000001:%s:%" PRIx64 ":tester@pve:", what, number);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void caught_up(void *user)
@@ -270,7 +270,7 @@ static void delete_user(struct atl_request *request, const ProtobufCMessage *, v
     struct backend *backend = user;
     Atoll__Task__V1__Nothing reply = ATOLL__TASK__V1__NOTHING__INIT;
     backend->number++;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
     backend->lag = 1;
     (void)atl_loop_timer(backend->loop, ATL_SECOND, 0, caught_up, backend);
 }
@@ -383,7 +383,7 @@ static void upload_open(struct atl_request *request, const ProtobufCMessage *mes
     reply.has_token = 1;
     reply.token = (ProtobufCBinaryData){.len = sizeof token, .data = token};
     reply.handle = handle;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void upload_take(struct atl_request *request, const ProtobufCMessage *message, void *user)

@@ -29,12 +29,11 @@ struct backup_jobs {
 extern const struct backup_module backup_jobs_module;
 
 /* Errors: ATL_E_UNAVAILABLE the tree cache is not complete; ATL_E_STATE the file is not text. */
-ATL_MUST_CHECK enum atl_code backup_jobs_read(const struct backup_agent *agent, struct atl_arena *arena,
-                                              struct atl_objects *ret_file, struct atl_error *err);
+enum atl_code backup_jobs_read(const struct backup_agent *agent, struct atl_arena *arena,
+                               struct atl_objects *ret_file, struct atl_error *err);
 /* Finds a job of this type. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code backup_jobs_require(const struct atl_objects *file, const char *type,
-                                                 const char *id, struct atl_section **ret_section,
-                                                 struct atl_error *err);
+enum atl_code backup_jobs_require(const struct atl_objects *file, const char *type, const char *id,
+                                  struct atl_section **ret_section, struct atl_error *err);
 /* Returns the type of job that the request's method handles. */
 const char *backup_jobs_type(const struct atl_request *request);
 /* Returns the guests of the cluster. They borrow from the tree cache. */
@@ -48,13 +47,12 @@ Atoll__Backup__V1__RunSpec *backup_jobs_spec(const struct backup_agent *agent,
                                              const Atoll__Backup__V1__VzdumpSettings *settings,
                                              const char *job, struct atl_arena *arena);
 /* Requires a privilege on the path PREFIX + name. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code backup_jobs_permit(const struct backup_agent *agent, struct atl_request *request,
-                                                const char *prefix, const char *name, const char *privilege,
-                                                struct atl_error *err);
+enum atl_code backup_jobs_permit(const struct backup_agent *agent, struct atl_request *request,
+                                 const char *prefix, const char *name, const char *privilege,
+                                 struct atl_error *err);
 /* Checks that the storage exists and accepts backups, and that the pool exists. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code backup_jobs_check_names(const struct backup_agent *agent,
-                                                     const Atoll__Backup__V1__VzdumpOptions *options,
-                                                     struct atl_error *err);
+enum atl_code backup_jobs_check_names(const struct backup_agent *agent,
+                                      const Atoll__Backup__V1__VzdumpOptions *options, struct atl_error *err);
 /* Returns an option of a storage as text. Returns "" if it is not set, and NULL if there is no storage. */
 const char *backup_jobs_storage_option(const struct backup_agent *agent, const char *storage,
                                        const char *option, struct atl_arena *arena);

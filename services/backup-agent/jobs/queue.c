@@ -90,7 +90,7 @@ void backup_queue_done(struct backup_queue *queue)
     if (!queue->is_open)
         return;
     if (queue->own < BACKUP_PLACES)
-        (void)!backup_queue_set(queue, BACKUP_PLACE_ENDED, NULL); /* closing the file ends it too */
+        (void)backup_queue_set(queue, BACKUP_PLACE_ENDED, NULL); /* closing the file ends it too */
     atl_close_ptr(&queue->fd);
     atl_close_ptr(&queue->mutex_fd);
     *queue = (struct backup_queue){0};

@@ -19,14 +19,14 @@ struct backup_queue {
 };
 
 /* Takes a place for the owner of a task, in the files PATH.queue and PATH.lock. Errors: IO; LIMIT. */
-ATL_MUST_CHECK enum atl_code backup_queue_init(struct backup_queue *queue, const char *path,
-                                               const char *owner, struct atl_error *err);
+enum atl_code backup_queue_init(struct backup_queue *queue, const char *path, const char *owner,
+                                struct atl_error *err);
 /* Ends the turn and gives up the place. */
 void backup_queue_done(struct backup_queue *queue);
 /* Publishes a new state, and charges the user for a turn that it ends or interrupts. Errors: IO. */
-ATL_MUST_CHECK enum atl_code backup_queue_set(struct backup_queue *queue, enum backup_place_state state,
-                                              struct atl_error *err);
+enum atl_code backup_queue_set(struct backup_queue *queue, enum backup_place_state state,
+                               struct atl_error *err);
 /* Begins the turn of a waiting task. Errors: CONFLICT it is not due; IO. */
-ATL_MUST_CHECK enum atl_code backup_queue_try(struct backup_queue *queue, struct atl_error *err);
+enum atl_code backup_queue_try(struct backup_queue *queue, struct atl_error *err);
 
 #endif

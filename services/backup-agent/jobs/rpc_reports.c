@@ -97,7 +97,7 @@ void backup_rpc_list_jobs(struct backup_jobs *jobs, struct atl_request *request,
         else
             pb_backup_backup_job_list_add_entry(&backups, arena, &capacity, row);
     }
-    atl_request_reply(request, lists_tests ? &tests.base : &backups.base);
+    (void)atl_request_reply(request, lists_tests ? &tests.base : &backups.base);
 }
 
 void backup_rpc_get_job(struct backup_jobs *jobs, struct atl_request *request,
@@ -105,7 +105,7 @@ void backup_rpc_get_job(struct backup_jobs *jobs, struct atl_request *request,
 {
     const struct atl_section *section = read_job(jobs, request, &in->base);
     if (section != NULL)
-        atl_request_reply(request, describe_job(request, section));
+        (void)atl_request_reply(request, describe_job(request, section));
 }
 
 static bool is_on_node(const Atoll__Backup__V1__JobEntry *job, const struct backup_guest *guest)
@@ -135,7 +135,7 @@ void backup_rpc_included_volumes(struct backup_jobs *jobs, struct atl_request *r
         if (is_on_node(job, &guests.items[i]) && may_see(jobs, request, &guests.items[i]))
             pb_backup_included_volumes_add_children(&reply, arena, &capacity,
                                                     backup_guest_volumes(&guests.items[i], arena));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Both lists are sorted by id. */
@@ -183,7 +183,7 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
         row->volumes = omissions;
         pb_backup_uncovered_guests_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static Atoll__Backup__V1__JobRun *describe_run(const Atoll__Backup__V1__JobEntry *job,
@@ -220,7 +220,7 @@ void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
             pb_backup_job_run_list_add_entry(&reply, arena, &capacity,
                                              describe_run(job, state->run[k], arena));
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 enum atl_code backup_rpc_analyze_schedule(struct backup_jobs *, struct atl_request *request,

@@ -20,16 +20,15 @@ struct backup_recover_snapshot {
 };
 
 /* `path` is the folder of the snapshot below the store, such as "ns/lab/vm/100/2026-01-31T11:00:00Z". */
-ATL_MUST_CHECK enum atl_code backup_recover_snapshot_init(struct backup_recover_snapshot *snapshot,
-                                                          const char *store, const char *path,
-                                                          struct atl_error *err);
+enum atl_code backup_recover_snapshot_init(struct backup_recover_snapshot *snapshot, const char *store,
+                                           const char *path, struct atl_error *err);
 void backup_recover_snapshot_done(struct backup_recover_snapshot *snapshot);
 /* Opens such a snapshot for reading, with all checks. Errors: DENIED none of the keys is its key. */
-ATL_MUST_CHECK enum atl_code backup_recover_open(const struct backup_recover *recover, const char *path,
-                                                 struct atl_pbs_reader **ret_reader, struct atl_error *err);
+enum atl_code backup_recover_open(const struct backup_recover *recover, const char *path,
+                                  struct atl_pbs_reader **ret_reader, struct atl_error *err);
 /* Reads and checks every file of one snapshot. */
-ATL_MUST_CHECK enum atl_code backup_recover_check(const struct backup_recover *recover, const char *path,
-                                                  struct atl_error *err);
+enum atl_code backup_recover_check(const struct backup_recover *recover, const char *path,
+                                   struct atl_error *err);
 
 typedef enum atl_code backup_recover_fn(const struct backup_recover *recover, struct atl_error *err);
 backup_recover_fn backup_recover_list, backup_recover_files, backup_recover_verify, backup_recover_key;

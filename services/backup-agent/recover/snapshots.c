@@ -88,7 +88,7 @@ static void visit_folder(struct visit *visit, const char *path, int depth)
         error.code = visit->run(visit->recover, path, &error);
     else if (depth < DEPTH_MAX && (count = scandir(folder, &entries, is_named, alphasort)) < 0 &&
              errno != ENOTDIR)
-        atl_fail(&error, ATL_E_IO, NULL, "cannot read the folder: %s", strerror(errno));
+        (void)atl_fail(&error, ATL_E_IO, NULL, "cannot read the folder: %s", strerror(errno));
     if (error.code != ATL_OK) {
         const bool is_locked = error.code == ATL_E_DENIED;
         fprintf(stderr, "%s: %s%s\n", depth ? path : folder, is_locked ? "not checked: " : "", error.text);

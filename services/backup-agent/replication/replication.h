@@ -27,9 +27,8 @@ struct backup_replication_view {
 };
 
 /* Errors: ATL_E_UNAVAILABLE the cache is not ready; ATL_E_INVALID the file is damaged. */
-ATL_MUST_CHECK enum atl_code backup_replication_view_read(struct backup_agent *agent, struct atl_arena *arena,
-                                                          struct backup_replication_view *ret_view,
-                                                          struct atl_error *err);
+enum atl_code backup_replication_view_read(struct backup_agent *agent, struct atl_arena *arena,
+                                           struct backup_replication_view *ret_view, struct atl_error *err);
 /* Both return NULL if there is no such guest. */
 const struct backup_replication_guest *backup_replication_guest(const struct backup_replication_view *view,
                                                                 uint32_t vmid);

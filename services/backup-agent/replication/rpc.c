@@ -299,7 +299,7 @@ static void handle_status(struct backup_replication *replication, struct atl_req
     const struct backup_replication_job *job =
         open_own_job(replication->agent, request, params->id, "VM.Audit", &view);
     if (job != NULL)
-        atl_request_reply(request, &describe_status(replication, &view, job)->base);
+        (void)atl_request_reply(request, &describe_status(replication, &view, job)->base);
 }
 
 static void handle_schedule_now(struct backup_replication *replication, struct atl_request *request,
@@ -311,7 +311,7 @@ static void handle_schedule_now(struct backup_replication *replication, struct a
         return;
     backup_replication_request_run(replication, params->id);
     reply.id = params->id;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- the log --- */
@@ -341,7 +341,7 @@ static void on_log(const struct atl_reply *answer, void *user)
         pb_replication_read_log_reply_add_line(&reply, arena, &capacity, line);
     }
     pb_replication_read_log_reply_set_total(&reply, (uint32_t)total);
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void handle_log(struct backup_replication *replication, struct atl_request *request,

@@ -78,7 +78,7 @@ void backup_stores_answer(struct backup_stores *stores, struct atl_request *requ
     bool is_saved = error->code == ATL_OK && backup_stores_save(stores, draft, error) == ATL_OK;
     backup_listener_follow(stores);
     if (is_saved)
-        atl_request_reply(request, &nothing.base);
+        (void)atl_request_reply(request, &nothing.base);
     else
         atl_request_fail(request, error, NULL);
 }
@@ -89,7 +89,7 @@ Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__Stor
     Atoll__Datastore__V1__Store *store = backup_find_store(file, name);
     if (store == NULL) {
         struct atl_error error = {0};
-        atl_fail(&error, ATL_E_ABSENT, "store", "backup store '%s' does not exist on this node", name);
+        (void)atl_fail(&error, ATL_E_ABSENT, "store", "backup store '%s' does not exist on this node", name);
         atl_request_fail(request, &error, NULL);
     }
     return store;
@@ -109,8 +109,8 @@ static void load_file(struct backup_stores *stores)
     adopt_file(stores, code == ATL_OK ? file : pb_datastore_stores_file_new(&arena));
     if (code == ATL_OK || code == ATL_E_ABSENT)
         return;
-    atl_fail(&stores->file_error, ATL_E_STATE, NULL,
-             "cannot read '%s' (%s); repair it and restart backup-agent", path, why.text);
+    (void)atl_fail(&stores->file_error, ATL_E_STATE, NULL,
+                   "cannot read '%s' (%s); repair it and restart backup-agent", path, why.text);
     atl_log(ATL_ERROR, "stores-unreadable", "%s", stores->file_error.text);
 }
 

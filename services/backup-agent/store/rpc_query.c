@@ -46,7 +46,7 @@ static void reply_usage(struct backup_query *query, const Atoll__Datastore__V1__
     }
     if (atl_request_rpc(query->request)->output == &atl_msg_datastore_v1_Store)
         reply = &query->list.entry[0]->base;
-    atl_request_reply(query->request, reply);
+    (void)atl_request_reply(query->request, reply);
 }
 
 static void reply_with_deletion(struct backup_query *query, const Atoll__Datastore__V1__SnapshotsReply *all)
@@ -63,7 +63,7 @@ static void reply_with_deletion(struct backup_query *query, const Atoll__Datasto
                                                                         .name = all->entry[i]->snapshot,
                                                                         .size_bytes = all->entry[i]->size,
                                                                         .time = all->entry[i]->time});
-    atl_request_reply(query->request, &atl_preview_answer(&preview)->base);
+    (void)atl_request_reply(query->request, &atl_preview_answer(&preview)->base);
 }
 
 static void finish_query(struct backup_query *query, const ProtobufCMessage *output,
@@ -74,7 +74,7 @@ static void finish_query(struct backup_query *query, const ProtobufCMessage *out
     else if (output != NULL && query->deletion != NULL)
         reply_with_deletion(query, (const void *)output);
     else if (output != NULL)
-        atl_request_reply(query->request, output);
+        (void)atl_request_reply(query->request, output);
     else
         atl_request_fail(query->request, error, NULL);
 }
@@ -95,14 +95,14 @@ static void on_query_end(const struct atl_process_end *end, void *user)
     if (end->exit_status == 0 && !end->truncated)
         output = atl_unpack(table, end->output, end->output_size, atl_request_arena(query->request));
     if (query->asks_provider && end->timed_out)
-        atl_fail(&error, ATL_E_IO, NULL, "the provider took too long to answer");
+        (void)atl_fail(&error, ATL_E_IO, NULL, "the provider took too long to answer");
     else if (query->asks_provider)
-        atl_fail(&error, ATL_E_IO, NULL, "%.*s", (int)strcspn(end->errors, "\n"), end->errors);
+        (void)atl_fail(&error, ATL_E_IO, NULL, "%.*s", (int)strcspn(end->errors, "\n"), end->errors);
     else if (end->timed_out || end->truncated)
-        atl_fail(&error, ATL_E_IO, NULL, "reading the store took too long, or gave too long a list");
+        (void)atl_fail(&error, ATL_E_IO, NULL, "reading the store took too long, or gave too long a list");
     else
-        atl_fail(&error, ATL_E_IO, NULL, "cannot read the store: %.*s", (int)strcspn(end->errors, "\n"),
-                 end->errors);
+        (void)atl_fail(&error, ATL_E_IO, NULL, "cannot read the store: %.*s", (int)strcspn(end->errors, "\n"),
+                       end->errors);
     finish_query(query, output, &error);
 }
 
@@ -115,7 +115,7 @@ static void start_query(struct backup_query *query, const char *const *argv, atl
     for (const struct backup_query *other = stores->queries; other != NULL; other = other->next)
         count++;
     if (count >= QUERIES_MAX)
-        atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "too many requests wait for the disks of the stores");
+        (void)atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "too many requests wait for the disks of the stores");
     if (error.code != ATL_OK || atl_process_start(stores->agent->loop, &options, on_query_end, query,
                                                   &query->process, &error) != ATL_OK) {
         finish_query(query, NULL, &error);
@@ -185,7 +185,7 @@ static void describe_stores(struct backup_stores *stores, struct atl_request *re
     if (stores->file_error.code != ATL_OK)
         atl_request_fail(request, &stores->file_error, NULL);
     else if (query->list.n_entry == 0)
-        atl_request_reply(request, &query->list.base);
+        (void)atl_request_reply(request, &query->list.base);
     else
         start_query(query, argv, USAGE_TIMEOUT);
 }

@@ -75,7 +75,7 @@ static void reply_admission(const struct login_op *op)
     add_stores(&reply, op->stores->file, &subject, arena);
     if (reply.n_store > 0)
         backup_listener_trust(op->stores->listener, op->pid);
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 /* Waits for our copy of user.cfg, so that a new or removed permission applies to the very next request. */
@@ -90,7 +90,8 @@ static void await_cache(struct atl_request *request, bool cancelled, void *user)
     } else if (!cancelled && op->steps++ < CACHE_STEPS_MAX) {
         atl_request_hold(request, CACHE_STEP, await_cache, op);
     } else {
-        atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "backup-agent has no current copy of the permissions");
+        (void)atl_fail(&error, ATL_E_UNAVAILABLE, NULL,
+                       "backup-agent has no current copy of the permissions");
         atl_request_fail(request, &error, NULL);
     }
 }
@@ -162,7 +163,8 @@ static void on_logged_in(const struct atl_reply *reply, void *user)
     }
     if (output->need_tfa) {
         struct atl_error error = {0};
-        atl_fail(&error, ATL_E_UNAUTHENTICATED, NULL, "the user needs a second factor; use an API token");
+        (void)atl_fail(&error, ATL_E_UNAUTHENTICATED, NULL,
+                       "the user needs a second factor; use an API token");
         atl_request_fail(op->request, &error, NULL);
         return;
     }
@@ -170,7 +172,7 @@ static void on_logged_in(const struct atl_reply *reply, void *user)
     ticket.username = output->username;
     ticket.ticket = output->ticket;
     ticket.csrf = output->csrfpreventiontoken;
-    atl_request_reply(op->request, &ticket.base);
+    (void)atl_request_reply(op->request, &ticket.base);
 }
 
 /* A login counts as failed while it is checked. So only a few run at once, and right ones never meet the
@@ -181,7 +183,7 @@ static void begin_login(struct atl_request *request, bool cancelled, void *user)
     struct login_op *op = user;
     struct atl_error error = {0};
     if (cancelled || atl_request_remaining(request) <= 0) {
-        atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "too many logins at once, try again");
+        (void)atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "too many logins at once, try again");
         atl_request_fail(request, &error, NULL);
         return;
     }
@@ -190,7 +192,7 @@ static void begin_login(struct atl_request *request, bool cancelled, void *user)
         return;
     }
     if (!backup_listener_admit_login(op->stores->listener, op->pid, op->user)) {
-        atl_fail(&error, ATL_E_UNAUTHENTICATED, NULL, "too many failed logins; retry in a minute");
+        (void)atl_fail(&error, ATL_E_UNAUTHENTICATED, NULL, "too many failed logins; retry in a minute");
         atl_request_fail(request, &error, NULL);
         return;
     }

@@ -45,8 +45,8 @@ static void handle_create(struct backup_stores *stores, struct atl_request *requ
     job.store = &store;
     pb_datastore_job_set_overwrite_in_use(&job, params->overwrite_in_use);
     if (params->overwrite_in_use && (!backup_is_in_bucket(&store) || backup_is_read_only(&store)))
-        atl_fail(&error, ATL_E_INVALID, "overwrite-in-use",
-                 "overwrite-in-use needs backend without read-only");
+        (void)atl_fail(&error, ATL_E_INVALID, "overwrite-in-use",
+                       "overwrite-in-use needs backend without read-only");
     if (error.code != ATL_OK || (!atl_task_known(stores->agent->tasks, atl_request_id(request)) &&
                                  backup_check_new_store(stores->file, &store, &error) != ATL_OK)) {
         atl_request_fail(request, &error, NULL);
@@ -140,7 +140,8 @@ static void start_job(struct backup_stores *stores, struct atl_request *request,
         return;
     if (job->prune != NULL && job->prune->prune_backups == NULL &&
         job->store->settings->prune_backups == NULL)
-        atl_fail(&error, ATL_E_INVALID, "prune-backups", "the store has no retention; give prune-backups");
+        (void)atl_fail(&error, ATL_E_INVALID, "prune-backups",
+                       "the store has no retention; give prune-backups");
     else if (job->prune != NULL)
         error.code = atl_retention_parse(job->prune->prune_backups, &retention, &error);
     if (error.code != ATL_OK)
@@ -212,14 +213,14 @@ static enum atl_code handle_change_owner(struct backup_stores *stores, struct at
         start_job(stores, request, params.store, &job);
         return ATL_OK;
     }
-    atl_fail(err, ATL_E_INVALID, "owner", "owner must be a user or an API token");
+    (void)atl_fail(err, ATL_E_INVALID, "owner", "owner must be a user or an API token");
     return err->code;
 }
 
 static void handle_get_server(struct backup_stores *stores, struct atl_request *request,
                               const Atoll__Datastore__V1__NodeRequest *)
 {
-    atl_request_reply(request, &backup_listener_describe(stores, atl_request_arena(request))->base);
+    (void)atl_request_reply(request, &backup_listener_describe(stores, atl_request_arena(request))->base);
 }
 
 static void handle_update_server(struct backup_stores *stores, struct atl_request *request,

@@ -18,7 +18,8 @@ static Atoll__Datastore__V1__Sync *need_sync(const Atoll__Datastore__V1__StoresF
     Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store, id);
     if (sync == NULL) {
         struct atl_error error = {0};
-        atl_fail(&error, ATL_E_ABSENT, "id", "sync job '%s' of backup store '%s' does not exist", id, store);
+        (void)atl_fail(&error, ATL_E_ABSENT, "id", "sync job '%s' of backup store '%s' does not exist", id,
+                       store);
         atl_request_fail(request, &error, NULL);
     }
     return sync;
@@ -36,7 +37,7 @@ void backup_handle_list_syncs(struct backup_stores *stores, struct atl_request *
         if (strcmp(stores->file->syncs[i]->store, params->store) == 0)
             pb_datastore_syncs_reply_add_entry(&reply, atl_request_arena(request), &capacity,
                                                stores->file->syncs[i]);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
@@ -66,9 +67,9 @@ static bool check_new_sync(const struct backup_stores *stores, struct atl_reques
     if (job.store == NULL)
         return false;
     if (backup_find_sync(file, sync->store, sync->id) != NULL)
-        atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", sync->id);
+        (void)atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", sync->id);
     else if (file->n_syncs >= SYNCS_MAX)
-        atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
+        (void)atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
     else if (backup_check_sync(sync->settings, sync->direction, &error) == ATL_OK &&
              backup_s3_check_job(file, &job, &error) == ATL_OK && !sync->s3)
         error.code = backup_check_remote(stores, sync->remote, &error);

@@ -155,7 +155,7 @@ void backup_job_reply(struct backup_stores *stores, struct atl_request *request,
     bool is_single = job->verify == NULL && job->prune == NULL && !job->refresh;
     if (is_single && is_running(stores, run) &&
         !atl_task_known(stores->agent->tasks, atl_request_id(request)))
-        atl_fail(&error, ATL_E_CONFLICT, NULL, "this job is already running as task %s", *run.upid);
+        (void)atl_fail(&error, ATL_E_CONFLICT, NULL, "this job is already running as task %s", *run.upid);
     if (error.code != ATL_OK || backup_s3_check_job(stores->file, job, &error) != ATL_OK ||
         start_task(stores, job, user, atl_request_id(request), upid, &error) != ATL_OK) {
         atl_request_fail(request, &error, NULL);

@@ -34,9 +34,8 @@ struct backup_stores {
 /* Returns a copy of the file, to be changed and saved. The settings of its entries are not NULL. */
 Atoll__Datastore__V1__StoresFile *backup_stores_draft(const struct backup_stores *stores,
                                                       struct atl_arena *arena);
-ATL_MUST_CHECK enum atl_code backup_stores_save(struct backup_stores *stores,
-                                                const Atoll__Datastore__V1__StoresFile *draft,
-                                                struct atl_error *err);
+enum atl_code backup_stores_save(struct backup_stores *stores, const Atoll__Datastore__V1__StoresFile *draft,
+                                 struct atl_error *err);
 /* Saves the draft unless `error` is set, and answers with Nothing or the error. */
 void backup_stores_answer(struct backup_stores *stores, struct atl_request *request,
                           const Atoll__Datastore__V1__StoresFile *draft, struct atl_error *error);
@@ -50,15 +49,14 @@ Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__Stor
 struct atl_list backup_stores_find_storages(const struct backup_stores *stores, const char *store,
                                             bool only_without_key, struct atl_arena *arena);
 /* Errors: ATL_E_STATE a job uses one of these storages. */
-ATL_MUST_CHECK enum atl_code backup_stores_check_no_job(const struct backup_stores *stores, const char *store,
-                                                        struct atl_error *err);
+enum atl_code backup_stores_check_no_job(const struct backup_stores *stores, const char *store,
+                                         struct atl_error *err);
 
 /* --- listener.c --- */
 
 /* Listens as `listen` says, and creates the certificate if it is missing. Stops listening on an error. */
-ATL_MUST_CHECK enum atl_code backup_listener_start(struct backup_stores *stores,
-                                                   const Atoll__Datastore__V1__Listen *listen,
-                                                   struct atl_error *err);
+enum atl_code backup_listener_start(struct backup_stores *stores, const Atoll__Datastore__V1__Listen *listen,
+                                    struct atl_error *err);
 /* Starts or stops listening, as the file demands. */
 void backup_listener_follow(struct backup_stores *stores);
 void backup_listener_free(struct backup_listener *listener); /* connections continue */
@@ -116,8 +114,8 @@ void backup_handle_delete_sync(struct backup_stores *stores, struct atl_request 
 void backup_handle_run_sync(struct backup_stores *stores, struct atl_request *request,
                             const Atoll__Datastore__V1__SyncRequest *params);
 /* Errors: INVALID the storage is not of type pbs. */
-ATL_MUST_CHECK enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
-                                                 struct atl_error *err);
+enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
+                                  struct atl_error *err);
 /* Answers with the abilities of a bucket or, for NULL, with the buckets of the endpoint. */
 void backup_query_provider(struct backup_stores *stores, struct atl_request *request, const char *endpoint,
                            const char *bucket, const char *prefix);

@@ -19,9 +19,9 @@ struct ceph_pool_names ceph_name_pools(const Atoll__Ceph__V1__CreatePoolRequest 
  * Plans the creation of a pool. The commands are safe to repeat.
  * Errors: ATL_E_INVALID; ATL_E_EXISTS, unless `resumes` is set.
  */
-ATL_MUST_CHECK enum atl_code ceph_plan_pool(const struct ceph_state *state,
-                                            const Atoll__Ceph__V1__CreatePoolRequest *request, bool resumes,
-                                            struct ceph_script *script, struct atl_error *err);
+enum atl_code ceph_plan_pool(const struct ceph_state *state,
+                             const Atoll__Ceph__V1__CreatePoolRequest *request, bool resumes,
+                             struct ceph_script *script, struct atl_error *err);
 /*
  * Plans the clean-up after a failed creation, from the state before it. Each command may fail, because Ceph
  * keeps a pool, rule or profile that is in use.
@@ -32,13 +32,12 @@ void ceph_plan_pool_undo(const struct ceph_state *state, const Atoll__Ceph__V1__
  * Plans a change of a pool's settings.
  * Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_STATE it would lower the size while Ceph lacks copies.
  */
-ATL_MUST_CHECK enum atl_code ceph_plan_pool_update(const struct ceph_state *state,
-                                                   const Atoll__Ceph__V1__UpdatePoolRequest *request,
-                                                   struct ceph_script *script, struct atl_error *err);
+enum atl_code ceph_plan_pool_update(const struct ceph_state *state,
+                                    const Atoll__Ceph__V1__UpdatePoolRequest *request,
+                                    struct ceph_script *script, struct atl_error *err);
 /* Plans the removal of a pool. Errors: ATL_E_ABSENT; ATL_E_INVALID the pool belongs to Ceph's managers. */
-ATL_MUST_CHECK enum atl_code ceph_plan_pool_removal(const struct ceph_state *state, const char *name,
-                                                    bool with_profile, struct ceph_script *script,
-                                                    struct atl_error *err);
+enum atl_code ceph_plan_pool_removal(const struct ceph_state *state, const char *name, bool with_profile,
+                                     struct ceph_script *script, struct atl_error *err);
 /*
  * True if the pool is empty and Ceph cannot store anything in it. Such a pool answers no request for its
  * objects. `groups` is the answer to "pg ls-by-pool". Needs CEPH_OSD_MAP.

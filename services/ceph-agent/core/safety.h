@@ -18,8 +18,7 @@ double ceph_share_without_host(const struct ceph_state *state, const Atoll__Ceph
  * Checks that the OSD can be marked "out". Needs CEPH_FOR_OSDS.
  * Errors: ATL_E_ABSENT; ATL_E_STATE the other OSDs would become too full.
  */
-ATL_MUST_CHECK enum atl_code ceph_check_out(const struct ceph_state *state, uint32_t id,
-                                            struct atl_error *err);
+enum atl_code ceph_check_out(const struct ceph_state *state, uint32_t id, struct atl_error *err);
 /* Says why the copies on an OSD that is out cannot leave it, or returns NULL. Needs CEPH_FOR_OSDS. */
 const char *ceph_why_stuck(const struct ceph_state *state);
 
@@ -27,7 +26,7 @@ const char *ceph_why_stuck(const struct ceph_state *state);
  * Checks that Ceph is healthy enough for restarts. Needs CEPH_HEALTH.
  * Errors: ATL_E_STATE Ceph has an error, or lacks a daemon or copies.
  */
-ATL_MUST_CHECK enum atl_code ceph_check_sound(const struct ceph_state *state, struct atl_error *err);
+enum atl_code ceph_check_sound(const struct ceph_state *state, struct atl_error *err);
 
 /*
  * Returns the command that asks Ceph whether daemons may be stopped or destroyed, or NULL if that is always

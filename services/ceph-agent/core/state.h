@@ -44,8 +44,8 @@ void ceph_state_done(struct ceph_state *state);
 /* Adds the commands for a set of topics. */
 void ceph_state_ask(unsigned int topics, struct ceph_script *script);
 /* Reads the answers to these commands, and replaces older reports. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code ceph_state_read(struct ceph_state *state, unsigned int topics,
-                                             const Atoll__Ceph__V1__Report *report, struct atl_error *err);
+enum atl_code ceph_state_read(struct ceph_state *state, unsigned int topics,
+                              const Atoll__Ceph__V1__Report *report, struct atl_error *err);
 
 /* Returns a member of a report, or NULL. */
 json_object *ceph_state_get(const struct ceph_state *state, enum ceph_topic topic, const char *key);

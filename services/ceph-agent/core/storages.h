@@ -12,9 +12,8 @@ struct ceph_storages {
 };
 
 /* Parses storage.cfg. Errors: ATL_E_INVALID; ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code ceph_storages_from_text(const char *text, size_t length, struct atl_arena *arena,
-                                                     struct ceph_storages *ret_storages,
-                                                     struct atl_error *err);
+enum atl_code ceph_storages_from_text(const char *text, size_t length, struct atl_arena *arena,
+                                      struct ceph_storages *ret_storages, struct atl_error *err);
 
 enum ceph_use { CEPH_USES_NOTHING, CEPH_USES_POOL, CEPH_USES_FILE_SYSTEM };
 /* Tells whether the storage uses a pool or a file system of any Ceph cluster. */

@@ -74,7 +74,7 @@ enum atl_code ceph_stop_osd(struct ceph_op *op, const char *node, const char *id
 {
     ATL_TRY(ceph_run_on_node(op, node, ceph_new_daemon_job(op, ATL_CEPH_STOP, "osd", id), NULL, err));
     /* Ignore a failure: a cluster without quorum takes no commands. */
-    (void)!ceph_run(&op->ceph, CEPH_COMMAND(op->arena, "osd down", {"ids", .words = id}), NULL);
+    (void)ceph_run(&op->ceph, CEPH_COMMAND(op->arena, "osd down", {"ids", .words = id}), NULL);
     return ATL_OK;
 }
 

@@ -80,7 +80,7 @@ static enum atl_code do_or_undo(struct ceph_op *op, const struct ceph_script *sc
 {
     const enum atl_code code = ceph_run_commands(op, script, err);
     for (size_t i = 0; code != ATL_OK && i < undo->count; i++)
-        (void)!ceph_run_command(op, undo->commands[i], NULL);
+        (void)ceph_run_command(op, undo->commands[i], NULL);
     return code;
 }
 

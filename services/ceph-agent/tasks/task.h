@@ -28,12 +28,12 @@ typedef enum atl_code ceph_op_fn(struct ceph_op *op, struct atl_error *err);
 /* --- task.c --- */
 
 /* Runs the function as the work of a task. */
-ATL_MUST_CHECK enum atl_code ceph_run_task(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
-                                           struct atl_error *err);
+enum atl_code ceph_run_task(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
+                            struct atl_error *err);
 
 /* Runs the function to answer a preview. It must only read. */
-ATL_MUST_CHECK enum atl_code ceph_run_preview(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
-                                              struct atl_error *err);
+enum atl_code ceph_run_preview(struct atl_oneshot *call, ceph_op_fn *fn, const void *input,
+                               struct atl_error *err);
 
 /*
  * Takes the lock, and reads ceph.conf again. Waits while another task changes the monitors or stops a daemon.
@@ -41,41 +41,37 @@ ATL_MUST_CHECK enum atl_code ceph_run_preview(struct atl_oneshot *call, ceph_op_
 ceph_op_fn ceph_lock;
 void ceph_unlock(struct ceph_op *op);
 /* Reads a file of the tree. Sets *ret_text to NULL if the file is missing. */
-ATL_MUST_CHECK enum atl_code ceph_read_file(struct ceph_op *op, const char *path, char **ret_text,
-                                            struct atl_error *err);
+enum atl_code ceph_read_file(struct ceph_op *op, const char *path, char **ret_text, struct atl_error *err);
 /*
  * Writes a file of the tree; a NULL text deletes it. Fails for ceph.conf if it has changed since it was read.
  */
-ATL_MUST_CHECK enum atl_code ceph_write_file(struct ceph_op *op, const char *path, const char *text,
-                                             struct atl_error *err);
+enum atl_code ceph_write_file(struct ceph_op *op, const char *path, const char *text, struct atl_error *err);
 
 /* Returns a new job for one daemon. `kind` and `name` may be NULL. */
 Atoll__Ceph__V1__Job *ceph_new_daemon_job(const struct ceph_op *op, enum atl_ceph_action action,
                                           const char *kind, const char *name);
 /* Runs the job on a node. ret_report may be NULL. Errors: ATL_E_UNAVAILABLE the node is down; those of the
  * job. */
-ATL_MUST_CHECK enum atl_code ceph_run_on_node(struct ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
-                                              Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
+enum atl_code ceph_run_on_node(struct ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                               Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
 /*
  * Runs a job that removes the leftovers of a daemon that Ceph has forgotten. If the node is down, it only
  * warns.
  */
-ATL_MUST_CHECK enum atl_code ceph_clean_up_node(struct ceph_op *op, const char *node,
-                                                Atoll__Ceph__V1__Job *job, struct atl_error *err);
+enum atl_code ceph_clean_up_node(struct ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                                 struct atl_error *err);
 
 /* These run commands. They retry while the monitors hold an election, so each command must be idempotent. */
-ATL_MUST_CHECK enum atl_code ceph_run_command(struct ceph_op *op, Atoll__Ceph__V1__Command *command,
-                                              struct atl_error *err);
+enum atl_code ceph_run_command(struct ceph_op *op, Atoll__Ceph__V1__Command *command, struct atl_error *err);
 #define CEPH_RUN_COMMAND(op, err, prefix, ...)                                                               \
     ceph_run_command(op, CEPH_COMMAND((op)->arena, prefix, __VA_ARGS__), err)
-ATL_MUST_CHECK enum atl_code ceph_run_commands(struct ceph_op *op, const struct ceph_script *script,
-                                               struct atl_error *err);
+enum atl_code ceph_run_commands(struct ceph_op *op, const struct ceph_script *script, struct atl_error *err);
 /*
  * Asks Ceph whether these daemons may be stopped or destroyed. Needs CEPH_OSD_MAP.
  * Errors: ATL_E_STATE, with Ceph's reason.
  */
-ATL_MUST_CHECK enum atl_code ceph_check_safe(struct ceph_op *op, const char *kind, const char *ids,
-                                             bool destroys, struct atl_error *err);
+enum atl_code ceph_check_safe(struct ceph_op *op, const char *kind, const char *ids, bool destroys,
+                              struct atl_error *err);
 
 struct ceph_goal {
     unsigned int topics;
@@ -90,27 +86,25 @@ struct ceph_goal {
     int64_t incarnation;
 };
 /* Polls Ceph until the goal is reached. Errors: ATL_E_DEADLINE, with the last reason; ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code ceph_await(struct ceph_op *op, const struct ceph_goal *goal,
-                                        struct atl_error *err);
+enum atl_code ceph_await(struct ceph_op *op, const struct ceph_goal *goal, struct atl_error *err);
 /* Waits until the daemon runs, and ceph_incarnation() differs from `incarnation`. */
-ATL_MUST_CHECK enum atl_code ceph_await_daemon(struct ceph_op *op, const char *kind, const char *name,
-                                               int64_t incarnation, atl_ns timeout, struct atl_error *err);
+enum atl_code ceph_await_daemon(struct ceph_op *op, const char *kind, const char *name, int64_t incarnation,
+                                atl_ns timeout, struct atl_error *err);
 
 /* --- the steps that several tasks share. `address` may be NULL. --- */
 
 /* Stops an OSD and marks it as down. Ceph itself would notice the stop only through other OSDs. */
-ATL_MUST_CHECK enum atl_code ceph_stop_osd(struct ceph_op *op, const char *node, const char *id,
-                                           struct atl_error *err);
-ATL_MUST_CHECK enum atl_code ceph_add_monitor(struct ceph_op *op, const char *node, const char *name,
-                                              const char *address, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code ceph_add_daemon(struct ceph_op *op, const char *node, const char *kind,
-                                             const char *name, struct atl_error *err);
+enum atl_code ceph_stop_osd(struct ceph_op *op, const char *node, const char *id, struct atl_error *err);
+enum atl_code ceph_add_monitor(struct ceph_op *op, const char *node, const char *name, const char *address,
+                               struct atl_error *err);
+enum atl_code ceph_add_daemon(struct ceph_op *op, const char *node, const char *kind, const char *name,
+                              struct atl_error *err);
 /* Creates the OSDs of a job, but does not wait for them to start. *ret_report has their ids. */
-ATL_MUST_CHECK enum atl_code ceph_add_osds(struct ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
-                                           Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code ceph_await_osds(struct ceph_op *op, const char *ids, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code ceph_add_pool(struct ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in,
-                                           bool resumes, struct atl_error *err);
+enum atl_code ceph_add_osds(struct ceph_op *op, const char *node, Atoll__Ceph__V1__Job *job,
+                            Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
+enum atl_code ceph_await_osds(struct ceph_op *op, const char *ids, struct atl_error *err);
+enum atl_code ceph_add_pool(struct ceph_op *op, const Atoll__Ceph__V1__CreatePoolRequest *in, bool resumes,
+                            struct atl_error *err);
 
 ceph_op_fn ceph_purge, ceph_install, ceph_set_flags, ceph_setup, ceph_create_monitor, ceph_destroy_monitor,
     ceph_create_manager, ceph_destroy_manager, ceph_create_server, ceph_destroy_server, ceph_start_daemons,

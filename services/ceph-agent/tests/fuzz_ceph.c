@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     for (size_t i = 0; i < ATL_COUNT(views); i++)
         atl_assert(views[i](&state, NULL, NULL) != NULL);
-    (void)!ceph_check_out(&state, 0, NULL);
+    (void)ceph_check_out(&state, 0, NULL);
     (void)ceph_is_pool_unusable(&state, answer.output);
     (void)ceph_why_stuck(&state);
     return 0;

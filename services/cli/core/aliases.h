@@ -25,8 +25,8 @@ struct cli_aliases {
  * Errors: ATL_E_INVALID unknown or ambiguous command (the text lists the valid ones); ATL_E_UNIMPLEMENTED the
  * command is known but not implemented.
  */
-ATL_MUST_CHECK enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct atl_arena *arena,
-                                                   struct cli_aliases *ret_aliases, struct atl_error *err);
+enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct atl_arena *arena,
+                                    struct cli_aliases *ret_aliases, struct atl_error *err);
 
 /* Returns the name of the i-th link, or NULL after the last one. */
 const char *cli_aliases_program(size_t i);

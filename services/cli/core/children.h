@@ -11,7 +11,7 @@ bool cli_children_need_rows(const struct cli_commands *commands, const char *pat
  * Appends a JSON list of `name` and `capabilities`: D has children, r get, w set, c create, d delete. rows is
  * the answer of that GET method, or NULL. Errors: ATL_E_ABSENT the path has no children.
  */
-ATL_MUST_CHECK enum atl_code cli_children_list(const struct cli_commands *commands, const char *path,
-                                               const char *rows, struct atl_buf *out, struct atl_error *err);
+enum atl_code cli_children_list(const struct cli_commands *commands, const char *path, const char *rows,
+                                struct atl_buf *out, struct atl_error *err);
 
 #endif

@@ -233,7 +233,7 @@ void cli_complete(const struct cli_commands *commands, int argc, const char *con
     struct atl_error error = {0};
     *ret_live = (struct cli_live){.typed = typed};
     /* The command line is incomplete, so errors are expected. */
-    (void)!cli_args_parse(commands, argc > 1 ? argc - 1 : 1, argv, arena, args, &error);
+    (void)cli_args_parse(commands, argc > 1 ? argc - 1 : 1, argv, arena, args, &error);
     if (args->noun == NULL)
         offer_nouns(commands, typed, out);
     else if (args->command == NULL || ends_with_object(commands, args, arena))

@@ -166,8 +166,7 @@ struct cli_args {
 };
 
 /* Appends a parameter; both texts are borrowed. Errors: ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code cli_args_add(struct cli_args *args, const char *name, const char *value,
-                                          struct atl_error *err);
+enum atl_code cli_args_add(struct cli_args *args, const char *name, const char *value, struct atl_error *err);
 /* Returns the first value of a parameter, or NULL. */
 const char *cli_args_value(const struct cli_args *args, const char *name);
 
@@ -177,9 +176,8 @@ const char *cli_args_value(const struct cli_args *args, const char *name);
  * link.form, link.program and link.names of ret_args are read.
  * Errors: ATL_E_INVALID with a message that tells the user what to type.
  */
-ATL_MUST_CHECK enum atl_code cli_args_parse(const struct cli_commands *commands, int argc,
-                                            const char *const *argv, struct atl_arena *arena,
-                                            struct cli_args *ret_args, struct atl_error *err);
+enum atl_code cli_args_parse(const struct cli_commands *commands, int argc, const char *const *argv,
+                             struct atl_arena *arena, struct cli_args *ret_args, struct atl_error *err);
 
 /*
  * Returns true if "-" and "@FILE" stand for the text of this option. They are literal in the arguments of a
@@ -247,17 +245,15 @@ struct cli_table_options {
  * defines the column order and the units; it may be NULL.
  * Errors: ATL_E_INVALID not JSON.
  */
-ATL_MUST_CHECK enum atl_code cli_table(const char *json, const struct atl_message *message,
-                                       const struct cli_table_options *options, struct atl_buf *out,
-                                       struct atl_error *err);
+enum atl_code cli_table(const char *json, const struct atl_message *message,
+                        const struct cli_table_options *options, struct atl_buf *out, struct atl_error *err);
 
 /* Returns the type of the rows of a list, or NULL for another answer. */
 const struct atl_message *cli_row_message(const struct atl_message *answer);
 
 /* Appends an answer's JSON data in the format that the options select. Errors: ATL_E_INVALID not JSON. */
-ATL_MUST_CHECK enum atl_code cli_answer_text(const struct cli_args *args, const char *json, bool is_terminal,
-                                             struct cli_table_options options, struct atl_buf *out,
-                                             struct atl_error *err);
+enum atl_code cli_answer_text(const struct cli_args *args, const char *json, bool is_terminal,
+                              struct cli_table_options options, struct atl_buf *out, struct atl_error *err);
 
 /* --- confirmation messages --- */
 

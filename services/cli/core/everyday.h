@@ -39,12 +39,10 @@ bool cli_takes_guests(const struct cli_args *args);
 /* True if such a command reports a line for each guest, in place of the log of one task. */
 bool cli_is_batch(const struct cli_args *args);
 /* Takes a snapshot's name from the end of the guests, and checks the rest. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code cli_guests_finish(struct cli_args *args, struct atl_arena *arena,
-                                               struct atl_error *err);
+enum atl_code cli_guests_finish(struct cli_args *args, struct atl_arena *arena, struct atl_error *err);
 
 /* Turns "--memory 2G" of a guest into MiB. Errors: ATL_E_INVALID `create` has got a name for its id. */
-ATL_MUST_CHECK enum atl_code cli_guest_values_read(struct cli_args *args, struct atl_arena *arena,
-                                                   struct atl_error *err);
+enum atl_code cli_guest_values_read(struct cli_args *args, struct atl_arena *arena, struct atl_error *err);
 
 /* Returns the command as the user has typed it: "vm start", or "start". */
 const char *cli_typed_words(const struct cli_args *args, struct atl_arena *arena);

@@ -64,8 +64,7 @@ struct cli_table_options;
  * Appends the JSON text of an answer's data in that form. A list that is wider than the terminal loses its
  * padding. Errors: ATL_E_INVALID not JSON; ATL_E_STATE pvecm without a cluster.
  */
-ATL_MUST_CHECK enum atl_code cli_form_print(enum cli_form form, const char *json,
-                                            const struct cli_table_options *options, struct atl_buf *out,
-                                            struct atl_error *err);
+enum atl_code cli_form_print(enum cli_form form, const char *json, const struct cli_table_options *options,
+                             struct atl_buf *out, struct atl_error *err);
 
 #endif

@@ -25,19 +25,19 @@ const struct cli_link_option *cli_link_find_option(const struct cli_args *args, 
  * Replaces a prefix by the only option that begins with it. Ignores case. Leaves an unknown name unchanged.
  * Errors: ATL_E_INVALID the prefix is ambiguous.
  */
-ATL_MUST_CHECK enum atl_code cli_link_expand_option(const struct cli_args *args, const char **name,
-                                                    struct atl_arena *arena, struct atl_error *err);
+enum atl_code cli_link_expand_option(const struct cli_args *args, const char **name, struct atl_arena *arena,
+                                     struct atl_error *err);
 
 /* Stores the value; the last one counts. Errors: ATL_E_INVALID a flag needs a boolean. */
-ATL_MUST_CHECK enum atl_code cli_link_set(struct cli_args *args, const struct cli_link_option *option,
-                                          const char *value, struct atl_error *err);
+enum atl_code cli_link_set(struct cli_args *args, const struct cli_link_option *option, const char *value,
+                           struct atl_error *err);
 /* Returns the value of such an option, or NULL. */
 const char *cli_link_value(const struct cli_args *args, const char *name);
 bool cli_link_flag(const struct cli_args *args, const char *name, bool fallback);
 
 /* Checks these options after parsing, and turns them into parameters. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code cli_link_finish(const struct cli_commands *commands, struct cli_args *args,
-                                             struct atl_arena *arena, struct atl_error *err);
+enum atl_code cli_link_finish(const struct cli_commands *commands, struct cli_args *args,
+                              struct atl_arena *arena, struct atl_error *err);
 
 /* Appends the help of a parsed command of a link. usage: as in struct cli_aliases. */
 void cli_link_help(const struct cli_commands *commands, const struct cli_args *args, const char *usage,

@@ -570,5 +570,5 @@ void cli_view_text(const struct cli_args *args, const char *json, const char *re
     options.width = args->view.has_all_columns ? 0 : options.width;
     const char *text =
         json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE);
-    (void)!cli_answer_text(args, text, false, options, out, NULL); /* the text is JSON */
+    (void)cli_answer_text(args, text, false, options, out, NULL); /* the text is JSON */
 }

@@ -7,8 +7,8 @@
 /* True for --columns, --filter and --sort of a list, and for the name of one of its columns. */
 bool cli_view_has_option(const struct cli_args *args, const char *name);
 /* Errors: ATL_E_INVALID there is no such column; ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code cli_view_add_option(struct cli_args *args, const char *name, const char *value,
-                                                 struct atl_arena *arena, struct atl_error *err);
+enum atl_code cli_view_add_option(struct cli_args *args, const char *name, const char *value,
+                                  struct atl_arena *arena, struct atl_error *err);
 /* Returns the names of all columns of a list, the default ones first. NULL ends them. */
 const char **cli_view_all_columns(const struct cli_args *args, struct atl_arena *arena);
 

@@ -32,25 +32,20 @@ void compute_backup_task_reply(struct compute_agent *compute, struct atl_request
 /* --- for workers --- */
 
 /* Runs one phase of the backup's hook script, if it has one, and copies the output to the log. */
-ATL_MUST_CHECK enum atl_code compute_backup_run_hook(struct atl_task *task,
-                                                     const Atoll__Backup__V1__GuestBackup *backup,
-                                                     const char *phase, struct atl_error *err);
+enum atl_code compute_backup_run_hook(struct atl_task *task, const Atoll__Backup__V1__GuestBackup *backup,
+                                      const char *phase, struct atl_error *err);
 atl_task_fn compute_backup_hook_task; /* its spec is a HookRequest */
 
 /* Returns the place of a new backup, in the arena. kind: "qemu" or "lxc". The place may hold secrets. */
-ATL_MUST_CHECK enum atl_code compute_backup_plan(struct atl_task *task,
-                                                 const Atoll__Backup__V1__GuestBackup *backup,
-                                                 const char *kind, struct atl_arena *arena,
-                                                 const Atoll__Backup__V1__BackupPlace **ret_place,
-                                                 struct atl_error *err);
+enum atl_code compute_backup_plan(struct atl_task *task, const Atoll__Backup__V1__GuestBackup *backup,
+                                  const char *kind, struct atl_arena *arena,
+                                  const Atoll__Backup__V1__BackupPlace **ret_place, struct atl_error *err);
 /*
  * Returns the place of an existing backup, in the arena. archive: a volume id, or the absolute path of a
  * file. The method that started the task has checked that the user may read it.
  */
-ATL_MUST_CHECK enum atl_code compute_backup_locate(struct atl_task *task, const char *archive,
-                                                   struct atl_arena *arena,
-                                                   const Atoll__Backup__V1__BackupPlace **ret_place,
-                                                   struct atl_error *err);
+enum atl_code compute_backup_locate(struct atl_task *task, const char *archive, struct atl_arena *arena,
+                                    const Atoll__Backup__V1__BackupPlace **ret_place, struct atl_error *err);
 
 /* Logs the path of a new archive, in the line that scripts look for. No other line may name the archive. */
 void compute_backup_log_archive(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place);
@@ -62,11 +57,11 @@ struct compute_archive {
     int folder;      /* >0: its shared lock tells storage-agent that the bin must not pay for this file */
 };
 /* Errors: ATL_E_EXISTS; ATL_E_IO. Call compute_archive_close() in any case. */
-ATL_MUST_CHECK enum atl_code compute_archive_open(struct atl_task *task, const char *path,
-                                                  struct compute_archive *ret_archive, struct atl_error *err);
+enum atl_code compute_archive_open(struct atl_task *task, const char *path,
+                                   struct compute_archive *ret_archive, struct atl_error *err);
 /* Syncs the file and gives it its name. Errors: ATL_E_EXISTS; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_archive_commit(struct compute_archive *archive, const char *path,
-                                                    struct atl_error *err);
+enum atl_code compute_archive_commit(struct compute_archive *archive, const char *path,
+                                     struct atl_error *err);
 /* Writes the file beside a committed archive. identity may be NULL. A failure is a warning. */
 void compute_archive_note_identity(struct atl_task *task, const char *path, const char *identity);
 void compute_archive_close(struct compute_archive *archive);

@@ -40,37 +40,33 @@ struct compute_ct_transfer {
     bool may_retry;      /* result: the backup may succeed without the previous one */
 };
 /* Returns when both programs have ended. Errors: ATL_E_CANCELLED; ATL_E_IO with their message. */
-ATL_MUST_CHECK enum atl_code compute_ct_transfer_wait(struct compute_ct_task *worker,
-                                                      struct compute_ct_transfer *transfer,
-                                                      struct atl_error *err);
+enum atl_code compute_ct_transfer_wait(struct compute_ct_task *worker, struct compute_ct_transfer *transfer,
+                                       struct atl_error *err);
 /* Reads and checks all chunks of a snapshot on a backup server. Errors: as for a transfer. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_snapshot_wait(struct compute_ct_task *worker,
-                                                            const Atoll__Backup__V1__BackupPlace *place,
-                                                            struct atl_error *err);
+enum atl_code compute_ct_check_snapshot_wait(struct compute_ct_task *worker,
+                                             const Atoll__Backup__V1__BackupPlace *place,
+                                             struct atl_error *err);
 
 /*
  * Returns a spec with the id map and the volumes of worker->doc for which `includes` is true, in the
  * worker's arena. The other mount points are covered. Errors: ATL_E_UNIMPLEMENTED the driver has no files.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_files_spec(struct compute_ct_task *worker,
-                                                   bool (*includes)(const char *slot, void *user), void *user,
-                                                   Atoll__Lxc__V1__FilesSpec **ret_spec,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_files_spec(struct compute_ct_task *worker,
+                                    bool (*includes)(const char *slot, void *user), void *user,
+                                    Atoll__Lxc__V1__FilesSpec **ret_spec, struct atl_error *err);
 
 /*
  * Runs the transfer of a restore, and starts the container as early as possible. worker->doc must be the file
  * to write. checked: its configuration before the volumes were created.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_restore_live(struct compute_ct_task *worker,
-                                                     const Atoll__Lxc__V1__Config *checked,
-                                                     struct compute_ct_transfer *transfer,
-                                                     struct atl_error *err);
+enum atl_code compute_ct_restore_live(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *checked,
+                                      struct compute_ct_transfer *transfer, struct atl_error *err);
 
 /* Answers a creation with `restore`. */
 void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,
                               const Atoll__Lxc__V1__CreateRequest *create);
 /* Fills the reserved file of the worker from a backup. It is a part of the create task. */
-ATL_MUST_CHECK enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err);
 
 /* Rows of the table of operations. */
 extern const struct compute_operation compute_ct_backup_operation, compute_ct_live_restore_operation;

@@ -8,8 +8,7 @@
 /* Writes the digest of a committed archive. A failure is a warning. */
 void compute_archive_note_digest(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place);
 /* Checks the archive if it has a digest. Errors: ATL_E_IO it is damaged or unreadable; ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code compute_archive_check_digest(struct atl_task *task,
-                                                          const Atoll__Backup__V1__BackupPlace *place,
-                                                          struct atl_error *err);
+enum atl_code compute_archive_check_digest(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place,
+                                           struct atl_error *err);
 
 #endif

@@ -98,10 +98,10 @@ static void answer_request(const struct compute_file_session *session, struct at
         Atoll__Bus__V1__StreamOffer *stream = reply->download->offer->stream, fixed = *stream;
         fixed.address = atl_arena_strdup(atl_request_arena(request), session->address);
         reply->download->offer->stream = &fixed;
-        atl_request_reply(request, &reply->download->base);
+        (void)atl_request_reply(request, &reply->download->base);
         reply->download->offer->stream = stream;
     } else if (!wants_download && reply->list != NULL) {
-        atl_request_reply(request, &reply->list->base);
+        (void)atl_request_reply(request, &reply->list->base);
     } else {
         bool is_known =
             reply->code > ATL_OK && reply->code < ATL_E_UNAUTHENTICATED; /* that one would log the user out */

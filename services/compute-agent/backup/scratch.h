@@ -25,21 +25,20 @@ struct compute_scratch {
 
 /* Sets *ret_storage to the volume's storage if that suits scratch space, or else to NULL. volid may also be a
  * storage or a path. */
-ATL_MUST_CHECK enum atl_code compute_scratch_find_storage(struct compute_guest_task *guest, const char *volid,
-                                                          const char **ret_storage, struct atl_error *err);
+enum atl_code compute_scratch_find_storage(struct compute_guest_task *guest, const char *volid,
+                                           const char **ret_storage, struct atl_error *err);
 /* Logs that this drive or mount point uses the root disk, and why. */
 void compute_scratch_log_root_disk(struct compute_guest_task *guest, const char *name, const char *reason);
 
 /* Gets space on scratch->storage, and sets path, volid and is_device. A device may hold old data. */
-ATL_MUST_CHECK enum atl_code compute_scratch_alloc(struct compute_scratch *scratch, uint64_t size_bytes,
-                                                   struct atl_error *err);
+enum atl_code compute_scratch_alloc(struct compute_scratch *scratch, uint64_t size_bytes,
+                                    struct atl_error *err);
 /* Provides a folder for files with so much data. */
-ATL_MUST_CHECK enum atl_code compute_scratch_open(struct compute_scratch *scratch, uint64_t data_bytes,
-                                                  struct atl_error *err);
+enum atl_code compute_scratch_open(struct compute_scratch *scratch, uint64_t data_bytes,
+                                   struct atl_error *err);
 /* The caller closes *ret_fd. */
-ATL_MUST_CHECK enum atl_code compute_scratch_create_file(const struct compute_scratch *scratch,
-                                                         uint64_t size_bytes, int *ret_fd,
-                                                         struct atl_error *err);
+enum atl_code compute_scratch_create_file(const struct compute_scratch *scratch, uint64_t size_bytes,
+                                          int *ret_fd, struct atl_error *err);
 /* Calls compute_scratch_lacks_room() at most once a second. */
 bool compute_scratch_fills_storage(struct compute_scratch *scratch);
 

@@ -11,10 +11,9 @@
 /* The result borrows from the place. */
 struct atl_backup_owner compute_backup_owner_of(const Atoll__Backup__V1__BackupPlace *place);
 /* Checks that the caller may read a backup on a storage. restored_id 0: no restore. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_backup_check_reader(const struct compute_agent *compute,
-                                                         struct atl_request *request,
-                                                         const Atoll__Backup__V1__BackupPlace *place,
-                                                         uint32_t restored_id, struct atl_error *err);
+enum atl_code compute_backup_check_reader(const struct compute_agent *compute, struct atl_request *request,
+                                          const Atoll__Backup__V1__BackupPlace *place, uint32_t restored_id,
+                                          struct atl_error *err);
 
 /* Returns the id of another guest of this node than `vmid` whose configuration has this text, or 0. */
 uint32_t compute_backup_find_twin(const struct compute_agent *compute, uint32_t vmid, const char *text);
@@ -51,9 +50,9 @@ struct compute_backup_return {
 };
 /* Refuses to give the data of one tenant to another without the parameter other-guest. Errors: ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code compute_backup_check_replaced(const struct compute_agent *compute,
-                                                           const struct compute_backup_return *restore,
-                                                           struct atl_error *err);
+enum atl_code compute_backup_check_replaced(const struct compute_agent *compute,
+                                            const struct compute_backup_return *restore,
+                                            struct atl_error *err);
 /* Returns the identity that the restored guest claims, or NULL. Warns unless it replaces the same guest. */
 char *compute_backup_choose_identity(struct atl_request *request,
                                      const struct compute_backup_return *restore);

@@ -82,18 +82,16 @@ int compute_vm_mover_pass(struct compute_vm_mover *mover, int fd);
 Atoll__Backup__V1__ImageDisk *compute_vm_mover_add_disk(struct compute_vm_mover *mover, const char *drive,
                                                         uint64_t size_bytes);
 /* Gives the helper an image that no guest has open: directly if it is raw, otherwise through qemu-nbd. */
-ATL_MUST_CHECK enum atl_code compute_vm_mover_open_image(struct compute_vm_mover *mover,
-                                                         Atoll__Backup__V1__ImageDisk *disk, const char *path,
-                                                         const char *format, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_mover_start(struct compute_vm_mover *mover, struct atl_error *err);
+enum atl_code compute_vm_mover_open_image(struct compute_vm_mover *mover, Atoll__Backup__V1__ImageDisk *disk,
+                                          const char *path, const char *format, struct atl_error *err);
+enum atl_code compute_vm_mover_start(struct compute_vm_mover *mover, struct atl_error *err);
 /* Waits briefly, and copies the helper's lines to the log. Errors: it has failed; ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code compute_vm_mover_step(struct compute_vm_mover *mover, struct atl_error *err);
+enum atl_code compute_vm_mover_step(struct compute_vm_mover *mover, struct atl_error *err);
 /* Waits until the servers have closed their images. The helper must no longer use them. */
-ATL_MUST_CHECK enum atl_code compute_vm_mover_close_images(struct compute_vm_mover *mover,
-                                                           struct atl_error *err);
+enum atl_code compute_vm_mover_close_images(struct compute_vm_mover *mover, struct atl_error *err);
 
 /* Starts the helper of a restore, and waits until all images are complete and closed. */
-ATL_MUST_CHECK enum atl_code compute_vm_mover_fill(struct compute_vm_mover *mover, struct atl_error *err);
+enum atl_code compute_vm_mover_fill(struct compute_vm_mover *mover, struct atl_error *err);
 
 /* A socket in the guest's run folder. AppArmor lets QEMU use "nbd.sock" and "nbd-out.sock". */
 const char *compute_vm_socket_path(struct compute_vm_task *worker, const char *name);
@@ -117,12 +115,10 @@ struct compute_vm_source {
 /* vm_scratch.c: the scratch files of the sources that QEMU can write. */
 
 /* is_paused: the guest stays paused. Call compute_vm_close_scratch() in any case. */
-ATL_MUST_CHECK enum atl_code compute_vm_open_scratch(struct compute_vm_task *worker,
-                                                     struct compute_vm_source *sources, size_t count,
-                                                     bool is_paused, struct atl_error *err);
+enum atl_code compute_vm_open_scratch(struct compute_vm_task *worker, struct compute_vm_source *sources,
+                                      size_t count, bool is_paused, struct atl_error *err);
 /* Errors: ATL_E_LIMIT the space is nearly full. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_scratch(const struct compute_vm_source *source,
-                                                      struct atl_error *err);
+enum atl_code compute_vm_check_scratch(const struct compute_vm_source *source, struct atl_error *err);
 void compute_vm_close_scratch(struct compute_vm_source *source);
 
 /* vm_bitmap.c. `bitmaps` is a list as QEMU or qemu-img prints it, or NULL. */
@@ -135,33 +131,29 @@ const char *compute_vm_new_bitmap(struct compute_vm_task *worker, const struct c
 const char **compute_vm_obsolete_bitmaps(struct compute_vm_task *worker, struct json_object *bitmaps,
                                          bool is_complete);
 /* For an image that is neither raw nor open: reads its size and chooses its bitmap. */
-ATL_MUST_CHECK enum atl_code compute_vm_inspect_image(struct compute_vm_task *worker,
-                                                      struct compute_vm_source *source,
-                                                      struct atl_error *err);
+enum atl_code compute_vm_inspect_image(struct compute_vm_task *worker, struct compute_vm_source *source,
+                                       struct atl_error *err);
 /* Replaces the bitmap of such an image after a complete backup. A failure is a warning. */
 void compute_vm_renew_bitmap(struct compute_vm_task *worker, const struct compute_vm_source *source);
 /* Removes all bitmaps of such an image, also those of replication. The source needs only its path and format.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_drop_bitmaps(struct compute_vm_task *worker,
-                                                     const struct compute_vm_source *source,
-                                                     struct atl_error *err);
+enum atl_code compute_vm_drop_bitmaps(struct compute_vm_task *worker, const struct compute_vm_source *source,
+                                      struct atl_error *err);
 
 /* vm_export.c: the disks of a running guest, as they were at one moment. */
 
 /* Finds the disk in QEMU, and reads its size and bitmaps. Waits while another job uses the disk. */
-ATL_MUST_CHECK enum atl_code compute_vm_export_find(struct compute_vm_task *worker,
-                                                    struct compute_vm_source *source, struct atl_error *err);
+enum atl_code compute_vm_export_find(struct compute_vm_task *worker, struct compute_vm_source *source,
+                                     struct atl_error *err);
 /* Starts the NBD server. */
 compute_vm_step_fn compute_vm_export_begin;
 /* Fixes the disk's state and exports it. The guest must be paused. */
-ATL_MUST_CHECK enum atl_code compute_vm_export_add(struct compute_vm_task *worker,
-                                                   struct compute_vm_source *source, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
-                                                       const struct compute_vm_source *source,
-                                                       struct atl_error *err);
+enum atl_code compute_vm_export_add(struct compute_vm_task *worker, struct compute_vm_source *source,
+                                    struct atl_error *err);
+enum atl_code compute_vm_export_connect(struct compute_vm_mover *mover,
+                                        const struct compute_vm_source *source, struct atl_error *err);
 /* Removes the exports, the nodes and the obsolete bitmaps. Idempotent. */
-ATL_MUST_CHECK enum atl_code compute_vm_export_end(struct compute_vm_task *worker, bool is_complete,
-                                                   struct atl_error *err);
+enum atl_code compute_vm_export_end(struct compute_vm_task *worker, bool is_complete, struct atl_error *err);
 
 /* Closes the descriptors that QEMU has received. Call it last, when the guest runs again. */
 void compute_vm_export_close_files(struct compute_vm_task *worker);
@@ -193,37 +185,32 @@ struct compute_vm_live {
 
 /* Returns the format if the storage offers it. NULL selects the storage's default. */
 char *compute_vm_offered_format(struct compute_vm_task *worker, char *storage, const char *format);
-ATL_MUST_CHECK enum atl_code compute_vm_remove_preallocation(struct compute_vm_task *worker,
-                                                             const Atoll__Storage__V1__VolumeInfo *info,
-                                                             struct atl_error *err);
+enum atl_code compute_vm_remove_preallocation(struct compute_vm_task *worker,
+                                              const Atoll__Storage__V1__VolumeInfo *info,
+                                              struct atl_error *err);
 /* Listens on "nbd-out.sock", where QEMU asks for the exports "drive-scsi0" and so on. The caller removes it.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_offer_socket(struct compute_vm_task *worker, int *ret_fd,
-                                                     struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_live_start(const struct compute_vm_live *live, struct atl_error *err);
+enum atl_code compute_vm_offer_socket(struct compute_vm_task *worker, int *ret_fd, struct atl_error *err);
+enum atl_code compute_vm_live_start(const struct compute_vm_live *live, struct atl_error *err);
 /* Returns when the volumes are complete and flushed. */
-ATL_MUST_CHECK enum atl_code compute_vm_live_fill(const struct compute_vm_live *live, struct atl_error *err);
+enum atl_code compute_vm_live_fill(const struct compute_vm_live *live, struct atl_error *err);
 
 /* --- vm_import_live.c: the hooks of vm/hooks.h --- */
 
-ATL_MUST_CHECK enum atl_code compute_vm_plan_live_import(struct compute_vm_task *worker,
-                                                         struct compute_vm_created_volumes *created,
-                                                         struct compute_vm_live_import *import,
-                                                         struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_run_live_import(struct compute_vm_task *worker,
-                                                        const struct compute_vm_live_import *import,
-                                                        struct atl_error *err);
+enum atl_code compute_vm_plan_live_import(struct compute_vm_task *worker,
+                                          struct compute_vm_created_volumes *created,
+                                          struct compute_vm_live_import *import, struct atl_error *err);
+enum atl_code compute_vm_run_live_import(struct compute_vm_task *worker,
+                                         const struct compute_vm_live_import *import, struct atl_error *err);
 
 /* --- vm_overlay.c --- */
 
 /* Creates the image. compute_vm_free_scratch() removes it. */
-ATL_MUST_CHECK enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker,
-                                                       struct compute_vm_overlay *overlay,
-                                                       struct atl_error *err);
+enum atl_code compute_vm_create_overlay(struct compute_vm_task *worker, struct compute_vm_overlay *overlay,
+                                        struct atl_error *err);
 /* Fills the volumes of the overlays, and switches the running guest to them. */
-ATL_MUST_CHECK enum atl_code compute_vm_leave_overlays(const struct compute_vm_live *live,
-                                                       const Atoll__Backup__V1__BackupPlace *place,
-                                                       struct atl_error *err);
+enum atl_code compute_vm_leave_overlays(const struct compute_vm_live *live,
+                                        const Atoll__Backup__V1__BackupPlace *place, struct atl_error *err);
 
 /* --- vm_restore_live.c --- */
 
@@ -236,9 +223,8 @@ struct compute_vm_live_drives {
 };
 
 /* Starts the guest on the backup, and copies the drives. The mover's job has all disks. */
-ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
-                                                     const struct compute_vm_live_drives *drives,
-                                                     struct atl_error *err);
+enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
+                                      const struct compute_vm_live_drives *drives, struct atl_error *err);
 
 /* --- vm_in_place.c --- */
 
@@ -258,11 +244,10 @@ const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_v
  * Writes the differences into these volumes, and puts them into the new settings. If the backup cannot
  * deliver a difference, the disks stay unchanged, and the file gets its old state back.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_restore_in_place(struct compute_vm_task *worker,
-                                                         const Atoll__Backup__V1__BackupPlace *place,
-                                                         const Atoll__Storage__V1__VolumeInfo *const *volumes,
-                                                         const struct compute_vm_old_state *old,
-                                                         struct atl_error *err);
+enum atl_code compute_vm_restore_in_place(struct compute_vm_task *worker,
+                                          const Atoll__Backup__V1__BackupPlace *place,
+                                          const Atoll__Storage__V1__VolumeInfo *const *volumes,
+                                          const struct compute_vm_old_state *old, struct atl_error *err);
 
 /* The part of the method Create that restores a backup. */
 void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,

@@ -200,14 +200,14 @@ static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *,
     struct atl_arena *arena = atl_request_arena(request);
     reply.value =
         compute_backup_mask_config(atl_guest_identity_write(contents->config, NULL, 0, arena), arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_for_container(const Atoll__Backup__V1__FilesContents *contents, void *request)
 {
     auto reply = pb_backup_extract_config_reply();
     reply.value = atl_guest_identity_write(contents->config, NULL, 0, atl_request_arena(request));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_vm_extract_config(struct compute_agent *compute, struct atl_request *request,

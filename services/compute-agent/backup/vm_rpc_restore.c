@@ -157,7 +157,7 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
                                                whole.config, err));
     if (op->present == NULL)
         ATL_TRY(compute_vm_check_create_permission(op->qemu, op->request, &whole, err));
-    (void)!compute_config_check(whole.config, &op->errors); /* errors are counted below */
+    (void)compute_config_check(whole.config, &op->errors); /* errors are counted below */
     compute_request_check(whole.config, NULL, whole.vmid, &op->errors);
     if (op->errors.count > 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "Parameter verification failed.");

@@ -15,7 +15,7 @@ void compute_vm_note_scratch(struct compute_vm_task *worker, const char *name)
     const char *text =
         atl_arena_format(&worker->arena, "%s\n%s", name,
                          compute_vm_read_note(worker, "scratch")); /* a file goes before its volume */
-    (void)!compute_vm_write_note(worker, "scratch", text, NULL); /* storage-agent also removes the volumes */
+    (void)compute_vm_write_note(worker, "scratch", text, NULL); /* storage-agent also removes the volumes */
 }
 
 void compute_vm_free_scratch(struct compute_vm_task *worker)

@@ -300,7 +300,7 @@ static enum atl_code back_up(struct compute_op *op, struct atl_error *err)
             compute_vm_renew_bitmap(worker, at);
     if (backup.place->repository != NULL)
         atl_task_log(worker->task, "created '%s'", backup.place->volid);
-    (void)!compute_vm_write_note(worker, "complete", "1", NULL); /* without it, the next backup reads all */
+    (void)compute_vm_write_note(worker, "complete", "1", NULL); /* without it, the next backup reads all */
     return ATL_OK;
 }
 

@@ -477,7 +477,7 @@ static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err
     /* Only a restored file has `smbios1`. The agent removes a file with this lock if the task cannot. */
     if (is_new_guest(worker) && worker->file.main->config->smbios1 == NULL) {
         worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
-        (void)!compute_vm_write_note(worker, "given-up", "1", NULL);
+        (void)compute_vm_write_note(worker, "given-up", "1", NULL);
     }
     return code;
 }

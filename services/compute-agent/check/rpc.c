@@ -98,7 +98,7 @@ static void answer_check(struct atl_request *request, const struct atl_task_info
     if (reply != NULL && atl_request_rpc(request)->output == &atl_msg_start_v1_Verdict)
         reply = sort_findings((const void *)reply, atl_request_arena(request));
     if (reply != NULL)
-        atl_request_reply(request, reply);
+        (void)atl_request_reply(request, reply);
     else
         atl_request_fail(request, &error, NULL);
 }

@@ -37,7 +37,7 @@ static void on_key_sent(struct compute_job *job)
     const struct key_op *op = (struct key_op *)job;
     auto nothing = pb_task_nothing();
     if (job->code == ATL_OK)
-        atl_request_reply(op->request, &nothing.base);
+        (void)atl_request_reply(op->request, &nothing.base);
     else
         atl_request_fail(op->request, &job->error, NULL);
     free(job);

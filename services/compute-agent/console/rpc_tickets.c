@@ -46,7 +46,7 @@ static void check_websocket(struct compute_console_module *module, struct atl_re
     }
     auto reply = pb_console_websocket_reply();
     reply.port = atl_arena_format(arena, "%" PRIu32, port);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_console_vm_websocket(struct compute_console_module *module, struct atl_request *request,
@@ -110,7 +110,7 @@ static void reply_offer(struct compute_console_module *module, struct atl_reques
         offer_stream(module, atl_request_arena(request), &offer, &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else
-        atl_request_reply(request, &offer.base);
+        (void)atl_request_reply(request, &offer.base);
 }
 
 enum atl_code compute_console_attach(struct compute_console_module *module, struct atl_request *request,
@@ -161,7 +161,7 @@ static bool has_privileges(struct compute_console_module *module,
 static void on_verified(const struct atl_reply *reply, void *request)
 {
     if (reply->code == ATL_OK)
-        atl_request_reply(request, reply->output);
+        (void)atl_request_reply(request, reply->output);
     else
         refuse_ticket(request);
 }
@@ -185,5 +185,5 @@ void compute_console_verify(struct compute_console_module *module, struct atl_re
         !has_privileges(module, in, atl_request_arena(request)))
         refuse_ticket(request);
     else
-        atl_request_reply(request, &nothing.base);
+        (void)atl_request_reply(request, &nothing.base);
 }

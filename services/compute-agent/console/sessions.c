@@ -180,7 +180,7 @@ static void reply_spice(struct compute_console_module *module, const struct comp
     reply.ca = certificate.data;
     reply.tls_port = SPICE_TLS_PORT;
     reply.delete_this_file = 1;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_ticket(struct compute_console_module *module, struct compute_console_ticket *ticket)
@@ -204,7 +204,7 @@ static void reply_ticket(struct compute_console_module *module, struct compute_c
     vnc.upid = term.upid;
     vnc.password = ticket->has_password ? ticket->work.secret : NULL;
     bool is_screen = ticket->work.kind == ATOLL__CONSOLE__V1__WORK__KIND__SCREEN;
-    atl_request_reply(request, is_screen ? &vnc.base : &term.base);
+    (void)atl_request_reply(request, is_screen ? &vnc.base : &term.base);
 }
 
 static void check_worker(struct compute_console_module *module, struct compute_console_ticket *ticket)

@@ -15,7 +15,7 @@
 #include "vm/qmp.h"
 
 constexpr atl_ns STEP_TIME = 250 * ATL_MS;
-#define WAIT_TIME (COMPUTE_CONSOLE_TICKET_LIFE + 5 * ATL_SECOND)
+constexpr atl_ns WAIT_TIME = COMPUTE_CONSOLE_TICKET_LIFE + 5 * ATL_SECOND;
 constexpr atl_ns HANGUP_TIME = 2 * ATL_SECOND;
 
 /* --- SPICE --- */

@@ -26,8 +26,7 @@ struct compute_console_worker {
 };
 
 /* Creates a non-blocking unix socket that listens. Errors: ATL_E_LIMIT, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_console_listen(const char *path, mode_t mode, int *ret_fd,
-                                                    struct atl_error *err);
+enum atl_code compute_console_listen(const char *path, mode_t mode, int *ret_fd, struct atl_error *err);
 
 /* fd is taken. */
 struct compute_console_link *compute_console_link_new(struct compute_console_worker *worker, int fd);
@@ -39,7 +38,7 @@ void compute_console_link_free(struct compute_console_link **link); /* NULL is f
  * Connects to the source or starts it, and returns a non-blocking descriptor. For VNC it completes QEMU's
  * handshake. May block for some seconds. Errors: ATL_E_STATE.
  */
-ATL_MUST_CHECK enum atl_code compute_console_source_open(struct compute_console_worker *worker, int *ret_fd,
-                                                         struct atl_error *err);
+enum atl_code compute_console_source_open(struct compute_console_worker *worker, int *ret_fd,
+                                          struct atl_error *err);
 
 #endif

@@ -66,9 +66,9 @@ void compute_ct_sample_usage(struct compute_ct_module *module, struct compute_ct
                              atl_ns age_max, struct compute_ct_usage *ret_use);
 
 /* Parses the container's cached file into the arena. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code compute_ct_load_doc(const struct compute_ct_module *module, uint32_t vmid,
-                                                 struct atl_arena *arena, struct compute_ct_doc *ret_doc,
-                                                 struct atl_error *err);
+enum atl_code compute_ct_load_doc(const struct compute_ct_module *module, uint32_t vmid,
+                                  struct atl_arena *arena, struct compute_ct_doc *ret_doc,
+                                  struct atl_error *err);
 
 /* Returns the number of CPUs that the container may use. */
 double compute_ct_cpu_count(const struct compute_ct_module *module,
@@ -146,8 +146,8 @@ void compute_ct_volumes_serve(struct compute_ct_module *module);
 void compute_ct_volumes_close(struct compute_ct_module *module);
 void compute_ct_volumes_changed(struct compute_ct_module *module, const struct atl_task_info *info);
 /* Refuses a start while a task that replaces volumes is on its way to lock the file. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_volumes_idle(const struct compute_ct_module *module,
-                                                           uint32_t vmid, struct atl_error *err);
+enum atl_code compute_ct_check_volumes_idle(const struct compute_ct_module *module, uint32_t vmid,
+                                            struct atl_error *err);
 enum atl_code compute_ct_rpc_list_snapshots(struct compute_ct_module *module, struct atl_request *request,
                                             const Atoll__Guest__V1__ListSnapshotsRequest *in,
                                             struct atl_error *err);
@@ -171,29 +171,25 @@ enum atl_code compute_ct_rpc_clone(struct compute_ct_module *module, struct atl_
                                    const Atoll__Lxc__V1__CloneRequest *in, struct atl_error *err);
 
 /* Checks a lock that a user sets. lock may be NULL. Errors: ATL_E_DENIED; ATL_E_INVALID only tasks set it. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_lock_permission(struct compute_ct_module *module,
-                                                              struct atl_request *request, const char *lock,
-                                                              struct atl_error *err);
+enum atl_code compute_ct_check_lock_permission(struct compute_ct_module *module, struct atl_request *request,
+                                               const char *lock, struct atl_error *err);
 
 /* Checks the form of the volumes, the hook script and the time zone. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_values(const Atoll__Lxc__V1__Config *config,
-                                                     struct atl_arena *arena, struct atl_error *err);
+enum atl_code compute_ct_check_values(const Atoll__Lxc__V1__Config *config, struct atl_arena *arena,
+                                      struct atl_error *err);
 
 /*
  * Checks the caller's permission for the options and settings of a new or restored container.
  * present: the file that a restore replaces, or NULL. raw: the section with the new lxc.* lines, or NULL.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_check_create(struct compute_ct_module *module,
-                                                     struct atl_request *request,
-                                                     const Atoll__Lxc__V1__CreateRequest *create,
-                                                     const struct compute_ct_doc *present,
-                                                     const struct atl_section *raw, struct atl_error *err);
+enum atl_code compute_ct_check_create(struct compute_ct_module *module, struct atl_request *request,
+                                      const Atoll__Lxc__V1__CreateRequest *create,
+                                      const struct compute_ct_doc *present, const struct atl_section *raw,
+                                      struct atl_error *err);
 /* Requires VM.Allocate on the id or the pool. With `restore`, the rule in the proto also accepts VM.Backup.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_check_allocate(struct compute_ct_module *module,
-                                                       struct atl_request *request,
-                                                       const Atoll__Lxc__V1__CreateRequest *create,
-                                                       struct atl_error *err);
+enum atl_code compute_ct_check_allocate(struct compute_ct_module *module, struct atl_request *request,
+                                        const Atoll__Lxc__V1__CreateRequest *create, struct atl_error *err);
 
 /* Returns enough host information to validate a configuration. Does not choose CPUs. */
 struct compute_ct_host_info compute_ct_read_host_info(const struct compute_ct_module *module, uint32_t vmid,

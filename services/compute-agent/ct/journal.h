@@ -14,21 +14,19 @@
 #include "operation/volumes.h"
 
 /* Initializes the worker and reads the container's file. */
-ATL_MUST_CHECK enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task,
-                                                  struct atl_error *err);
+enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task,
+                                   struct atl_error *err);
 
 /* Sets the journal and its lock in the file in memory. NULL removes both. */
 void compute_ct_journal_set(struct compute_ct_task *worker, const Atoll__Guest__V1__Journal *journal);
 /* The same, and then writes the file. */
-ATL_MUST_CHECK enum atl_code compute_ct_journal_write(struct compute_ct_task *worker,
-                                                      const Atoll__Guest__V1__Journal *journal,
-                                                      struct atl_error *err);
+enum atl_code compute_ct_journal_write(struct compute_ct_task *worker,
+                                       const Atoll__Guest__V1__Journal *journal, struct atl_error *err);
 /* Writes the file with this lock, which may be NULL, and without a journal. */
-ATL_MUST_CHECK enum atl_code compute_ct_write_lock(struct compute_ct_task *worker, const char *lock,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_write_lock(struct compute_ct_task *worker, const char *lock, struct atl_error *err);
 
 /* Reads the file again and settles the operation of its journal, if it has one. */
-ATL_MUST_CHECK enum atl_code compute_ct_journal_run(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_journal_run(struct compute_ct_task *worker, struct atl_error *err);
 /* The same after a failure, which remains the result of the task. */
 void compute_ct_journal_undo(struct compute_ct_task *worker);
 

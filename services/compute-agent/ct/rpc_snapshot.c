@@ -158,7 +158,7 @@ static void on_volume_reply(const struct atl_reply *reply, void *user)
 static void check_next_volume(struct feature_op *op)
 {
     if (!op->reply.supported || op->slot->name == NULL) {
-        atl_request_reply(op->request, &op->reply.base);
+        (void)atl_request_reply(op->request, &op->reply.base);
         return;
     }
     auto request = pb_storage_path_request();

@@ -99,7 +99,7 @@ void compute_ct_rpc_get_status(struct compute_ct_module *module, struct atl_requ
     reply->ha =
         atl_arena_strdup(atl_request_arena(request), compute_ha_json(module->compute, &compute_ct_kind,
                                                                      in->vmid, atl_request_arena(request)));
-    atl_request_reply(request, &reply->base);
+    (void)atl_request_reply(request, &reply->base);
 }
 
 static Atoll__Lxc__V1__Summary *build_summary(const Atoll__Lxc__V1__GetStatusReply *row,
@@ -255,7 +255,7 @@ void compute_ct_rpc_get_pending(struct compute_ct_module *module, struct atl_req
     pb_lxc_pending_entry_set_key(&digest, "digest");
     digest.value = doc.digest;
     pb_lxc_get_pending_reply_add_entry(&reply, doc.arena, NULL, &digest);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, struct atl_request *request,

@@ -60,7 +60,7 @@ static void answer_when_done(struct update_op *update_op)
     else if (update_op->plugs)
         compute_ct_hotplug_and_reply(update_op->module, update_op->request, update_op->in->vmid);
     else
-        atl_request_reply(update_op->request, &reply.base);
+        (void)atl_request_reply(update_op->request, &reply.base);
 }
 
 static void on_volume_freed(const struct atl_reply *reply, void *user)

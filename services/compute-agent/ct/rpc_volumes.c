@@ -77,7 +77,7 @@ void compute_ct_hotplug_and_reply(struct compute_ct_module *module, struct atl_r
         return;
     const Atoll__Task__V1__Nothing reply = pb_task_nothing();
     atl_request_warn(request, "the change stays pending: %s", error.text);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code rpc_template(struct compute_ct_module *module, struct atl_request *request,
@@ -95,7 +95,7 @@ static enum atl_code rpc_template(struct compute_ct_module *module, struct atl_r
 static void send_nothing(struct atl_request *request, const ProtobufCMessage *, void *)
 {
     const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void answer_waiting_request(struct compute_ct_module *module, const struct atl_task_info *info)

@@ -36,6 +36,6 @@ void compute_ct_refill_spare_key(struct compute_ct_module *module)
                                 "",     "-C",   "spare",      "-f", path, NULL};
     const struct atl_process_options options = {.argv = argv, .timeout = 5 * ATL_MINUTE};
     (void)unlink(path); /* left by a crash */
-    (void)!atl_process_start(module->compute->loop, &options, on_key_generated, module,
-                             &module->key_generator, NULL);
+    (void)atl_process_start(module->compute->loop, &options, on_key_generated, module, &module->key_generator,
+                            NULL);
 }

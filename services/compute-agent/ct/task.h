@@ -35,12 +35,12 @@ struct compute_ct_task {
 
 #define COMPUTE_CT_TASK_AT_EXIT ATL_CLEANUP(compute_ct_task_done)
 /* Parses the spec and acquires the container's local lock (waits up to 10 s). */
-ATL_MUST_CHECK enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task,
-                                                  struct atl_error *err);
+enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task,
+                                   struct atl_error *err);
 /* The two halves of compute_ct_task_init(). Closing worker->lock_fd releases the lock. */
-ATL_MUST_CHECK enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker,
-                                                           struct atl_task *task, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker, struct atl_task *task,
+                                            struct atl_error *err);
+enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err);
 void compute_ct_task_done(struct compute_ct_task *worker);
 
 /* Prepares `other` to read and write the file of a second container. It has no driver and no lock. */
@@ -54,20 +54,19 @@ typedef bool compute_ct_slot_filter_fn(const char *slot, void *user);
  * Runs the step on the mounted images that `includes` accepts; NULL accepts all. Continues after an error,
  * and returns the first one.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_quiesce_images(struct compute_ct_task *worker,
-                                                       compute_ct_slot_filter_fn *includes, void *user,
-                                                       enum compute_ct_quiesce step, struct atl_error *err);
+enum atl_code compute_ct_quiesce_images(struct compute_ct_task *worker, compute_ct_slot_filter_fn *includes,
+                                        void *user, enum compute_ct_quiesce step, struct atl_error *err);
 
 /* Freezes the container's processes, and waits until they stand still. */
-ATL_MUST_CHECK enum atl_code compute_ct_freeze_wait(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_freeze_wait(struct compute_ct_task *worker, struct atl_error *err);
 
 /* Converts a `bwlimit` parameter to KiB/s; 0 means no limit. */
 uint64_t compute_ct_bandwidth_limit(double bwlimit);
 
 /* Reads the container's file. Errors: ATL_E_ABSENT "Configuration file '...' does not exist". */
-ATL_MUST_CHECK enum atl_code compute_ct_read_config(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_read_config(struct compute_ct_task *worker, struct atl_error *err);
 /* Writes worker->doc; may be called repeatedly. Errors: see compute_guest_write_file(). */
-ATL_MUST_CHECK enum atl_code compute_ct_write_config(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_write_config(struct compute_ct_task *worker, struct atl_error *err);
 
 /* Collects the host information for compute_ct_compile(). Chooses CPUs by their current load. */
 void compute_ct_task_host_info(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *config,
@@ -78,47 +77,42 @@ void compute_ct_task_host_info(struct compute_ct_task *worker, const Atoll__Lxc_
 void compute_ct_task_notices(struct compute_ct_task *worker);
 
 /* Applies pending changes, looks up the volumes and starts the container. Needs worker->doc. */
-ATL_MUST_CHECK enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err);
 
 /* Runs the same steps on worker->doc as a check, which `check` collects. Errors: ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_start(struct compute_ct_task *worker,
-                                                    struct compute_check *check, struct atl_error *err);
+enum atl_code compute_ct_check_start(struct compute_ct_task *worker, struct compute_check *check,
+                                     struct atl_error *err);
 /* The last step of a check, in place of the driver's start (task_check.c). */
-ATL_MUST_CHECK enum atl_code compute_ct_check_host(struct compute_ct_task *worker,
-                                                   const struct compute_ct_plan *plan,
-                                                   const Atoll__Lxc__V1__StartSpec *spec,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_check_host(struct compute_ct_task *worker, const struct compute_ct_plan *plan,
+                                    const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err);
 
 /* Kills the running container. hookscript may be NULL. */
-ATL_MUST_CHECK enum atl_code compute_ct_stop_guest(struct compute_ct_task *worker, const char *hookscript,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_stop_guest(struct compute_ct_task *worker, const char *hookscript,
+                                    struct atl_error *err);
 
 /* Shuts the container down within the spec's timeout. force: kills it after the timeout. */
-ATL_MUST_CHECK enum atl_code compute_ct_halt_guest(struct compute_ct_task *worker, bool force,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_halt_guest(struct compute_ct_task *worker, bool force, struct atl_error *err);
 
 /* Looks up the path and format of a volume. */
-ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worker,
-                                                   const struct compute_ct_mount *mount,
-                                                   Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
+enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct compute_ct_mount *mount,
+                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
 constexpr int COMPUTE_CT_TASKS = 22;
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
-ATL_MUST_CHECK enum atl_code compute_ct_clone(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_clone(struct compute_ct_task *worker, struct atl_error *err);
 
 /*
  * Creates the volumes that worker->doc gives as STORAGE:SIZE. After a failure, some of them may exist. The
  * quota of a folder is larger than its setting until compute_guest_fit_quota().
  */
-ATL_MUST_CHECK enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct atl_error *err);
 /* Replaces worker->doc by the configuration of the create request, creates its volumes and unpacks the
  * template. Does not write the file. After a failure, some of the volumes may exist. */
-ATL_MUST_CHECK enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker,
-                                                           struct atl_error *err);
+enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker, struct atl_error *err);
 /* Applies `start` and `ha-managed` to a container. Its file must be complete. */
-ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
+enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
 /* In task_check.c, task_create.c, task_hotplug.c, task_remove.c and task_resize.c. */
 atl_task_fn compute_ct_task_check, compute_ct_task_hotplug;

@@ -5,7 +5,7 @@
 #include "pure/base/error.h"
 
 /* Blocks. The caller frees *ret_command. Errors: ATL_E_UNAVAILABLE; ATL_E_STATE libvirt refuses the XML. */
-ATL_MUST_CHECK enum atl_code compute_libvirt_command(const char *uri, const char *xml, char **ret_command,
-                                                     struct atl_error *err);
+enum atl_code compute_libvirt_command(const char *uri, const char *xml, char **ret_command,
+                                      struct atl_error *err);
 
 #endif

@@ -7,7 +7,7 @@
 /* Returns libvirt's whole message of the last failed start, or NULL. */
 const char *compute_libvirt_start_failure(const void *self);
 /* Starts a paused domain, which ends at the latest when the handle is closed. */
-ATL_MUST_CHECK enum atl_code compute_libvirt_start_trial(void *self, const char *xml, struct atl_error *err);
+enum atl_code compute_libvirt_start_trial(void *self, const char *xml, struct atl_error *err);
 /* Returns the id of the running VM with this UUID, or 0. */
 uint32_t compute_libvirt_find_uuid(void *self, const char *uuid);
 

@@ -6,8 +6,8 @@
 #include "drivers/libvirt_api.h"
 
 /* From libvirt.c. The caller frees the domain. */
-ATL_MUST_CHECK enum atl_code compute_libvirt_find(void *self, uint32_t vmid, virDomainPtr *ret_domain,
-                                                  struct atl_error *err);
+enum atl_code compute_libvirt_find(void *self, uint32_t vmid, virDomainPtr *ret_domain,
+                                   struct atl_error *err);
 virConnectPtr compute_libvirt_connection(void *self);
 enum atl_code compute_libvirt_fail(struct atl_error *err, const char *what);
 /* The same after a failed start of this domain. It names a missing package, if that is the cause. */
@@ -17,12 +17,12 @@ enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl
 /* From libvirt_apparmor.c. Returns the domain's description, or NULL if it has no AppArmor profile. */
 char *compute_libvirt_note_images(virDomainPtr domain);
 /* Ends the domain's access to the images that it has dropped since that description. */
-ATL_MUST_CHECK enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid,
-                                                           const char *before, struct atl_error *err);
+enum atl_code compute_libvirt_revoke_images(virDomainPtr domain, uint32_t vmid, const char *before,
+                                            struct atl_error *err);
 
 /* Call it before a merge. layers is NULL-terminated. */
-ATL_MUST_CHECK enum atl_code compute_libvirt_allow_merge(virDomainPtr domain, const char *const *layers,
-                                                         struct atl_error *err);
+enum atl_code compute_libvirt_allow_merge(virDomainPtr domain, const char *const *layers,
+                                          struct atl_error *err);
 
 extern const struct compute_volume_driver compute_libvirt_volumes;
 

@@ -36,21 +36,20 @@ struct compute_ct_host {
 };
 
 /* run_dir: RUN. Errors: ATL_E_STATE no cgroups. */
-ATL_MUST_CHECK enum atl_code compute_ct_host_probe(const char *run_dir, struct compute_ct_host *ret_host,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_host_probe(const char *run_dir, struct compute_ct_host *ret_host,
+                                    struct atl_error *err);
 
 /*
  * Locks a container against other workers on this host, waiting up to 10 s. The lock is a descriptor, so it
  * ends with its holder. `stopped` (may be NULL) is polled to cancel the wait.
  * Errors: ATL_E_CONFLICT, with the text that clients match; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_lock(const struct compute_ct_host *host, uint32_t vmid,
-                                             bool (*stopped)(void *), void *user, int *ret_fd,
-                                             struct atl_error *err);
+enum atl_code compute_ct_lock(const struct compute_ct_host *host, uint32_t vmid, bool (*stopped)(void *),
+                              void *user, int *ret_fd, struct atl_error *err);
 
 /* The same, but other holders of a shared lock do not have to wait. */
-ATL_MUST_CHECK enum atl_code compute_ct_lock_shared(const struct compute_ct_host *host, uint32_t vmid,
-                                                    int *ret_fd, struct atl_error *err);
+enum atl_code compute_ct_lock_shared(const struct compute_ct_host *host, uint32_t vmid, int *ret_fd,
+                                     struct atl_error *err);
 
 /* RUN/lxc/ID in the arena. */
 char *compute_ct_folder(const struct compute_ct_host *host, uint32_t vmid, struct atl_arena *arena);
@@ -68,30 +67,28 @@ struct compute_ct_texts {
     size_t seccomp_size;
 };
 /* Writes RUN/lxc/ID/config and seccomp. */
-ATL_MUST_CHECK enum atl_code compute_ct_start_files(const struct compute_ct_host *host, uint32_t vmid,
-                                                    const struct compute_ct_texts *texts,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_start_files(const struct compute_ct_host *host, uint32_t vmid,
+                                     const struct compute_ct_texts *texts, struct atl_error *err);
 
 /*
  * Writes the files of a start (RUN/lxc/ID/config, seccomp, order), runs atoll-lxc-start and waits for it.
  * spec's folder, lxc_path, name and cgroup are filled in here. Errors: ATL_E_STATE with liblxc's reason.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_start_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                   const struct compute_ct_plan *plan,
-                                                   Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err);
+enum atl_code compute_ct_start_wait(const struct compute_ct_host *host, uint32_t vmid,
+                                    const struct compute_ct_plan *plan, Atoll__Lxc__V1__StartSpec *spec,
+                                    struct atl_error *err);
 
 /*
  * Runs atoll-lxc-unpack, appends its report (see ct/lxc-unpack/main.c) and returns its errors. If the setup's
  * ostype is empty, the helper detects it.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_unpack_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                    Atoll__Lxc__V1__UnpackSpec *spec, struct atl_buf *report,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_unpack_wait(const struct compute_ct_host *host, uint32_t vmid,
+                                     Atoll__Lxc__V1__UnpackSpec *spec, struct atl_buf *report,
+                                     struct atl_error *err);
 
 /* Runs atoll-lxc-start for one change of a running container. Fills in the spec's folder and processes. */
-ATL_MUST_CHECK enum atl_code compute_ct_hotplug_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                     const Atoll__Lxc__V1__HotplugSpec *spec,
-                                                     struct atl_error *err);
+enum atl_code compute_ct_hotplug_wait(const struct compute_ct_host *host, uint32_t vmid,
+                                      const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err);
 
 /*
  * liblxc reboots a container with the settings of its start. After compute_ct_note_change(), a reboot from
@@ -113,45 +110,40 @@ constexpr int COMPUTE_CT_PORTS_LOCK_FD = 3;
 bool compute_ct_running(const struct compute_ct_host *host, uint32_t vmid, struct compute_ct_run *ret_run);
 
 /* Kills the container and waits until its monitor has cleaned up. Succeeds if it is not running. */
-ATL_MUST_CHECK enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                  struct atl_error *err);
+enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err);
 
 /*
  * Signals init to power off, and waits. With halt_signal 0, the signal is detected. `stopped` (may be NULL)
  * is polled every 100 ms to cancel the wait. Errors: ATL_E_DEADLINE the container is still running.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_shutdown_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                      int halt_signal, atl_ns timeout,
-                                                      bool (*stopped)(void *), void *user,
-                                                      struct atl_error *err);
+enum atl_code compute_ct_shutdown_wait(const struct compute_ct_host *host, uint32_t vmid, int halt_signal,
+                                       atl_ns timeout, bool (*stopped)(void *), void *user,
+                                       struct atl_error *err);
 
 /* Removes the cgroups and RUN/lxc/ID. The container must be stopped. */
 void compute_ct_clean(const struct compute_ct_host *host, uint32_t vmid);
 
 /* Call before an image grows. Errors: ATL_E_STATE the storage is full, or the file system is damaged. */
-ATL_MUST_CHECK enum atl_code compute_ct_grow_check_wait(const char *path, uint64_t growth, bool running,
-                                                        struct atl_error *err);
+enum atl_code compute_ct_grow_check_wait(const char *path, uint64_t growth, bool running,
+                                         struct atl_error *err);
 
 /* After a failed resize of a stopped container: repairs the file system and restores the image's size. */
-ATL_MUST_CHECK enum atl_code compute_ct_grow_undo_wait(const char *path, uint64_t old_bytes,
-                                                       struct atl_error *err);
+enum atl_code compute_ct_grow_undo_wait(const char *path, uint64_t old_bytes, struct atl_error *err);
 
 /*
  * Grows the file system on a volume. For a running container, resizes the mount `slot` online, in the
  * monitor's mount namespace.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_grow_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                  const char *slot, const char *path, bool running,
-                                                  struct atl_error *err);
+enum atl_code compute_ct_grow_wait(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
+                                   const char *path, bool running, struct atl_error *err);
 
 enum compute_ct_quiesce { COMPUTE_CT_SYNC, COMPUTE_CT_HOLD, COMPUTE_CT_RELEASE };
 /*
  * Writes out, freezes or thaws the file system of the image that a running container has at `slot`. Does
  * nothing if no loop device is mounted there. A frozen file system stays frozen when the caller exits.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_quiesce_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                     const char *slot, enum compute_ct_quiesce step,
-                                                     struct atl_error *err);
+enum atl_code compute_ct_quiesce_wait(const struct compute_ct_host *host, uint32_t vmid, const char *slot,
+                                      enum compute_ct_quiesce step, struct atl_error *err);
 
 /*
  * Thaws all images before a stop. A killed snapshot can leave one frozen, and the kernel keeps a frozen file
@@ -161,8 +153,8 @@ void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
                             const struct compute_ct_run *run);
 
 /* After compute_ct_freeze(): waits until all processes stand still. Errors: ATL_E_DEADLINE. */
-ATL_MUST_CHECK enum atl_code compute_ct_frozen_wait(const struct compute_ct_host *host, uint32_t vmid,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_frozen_wait(const struct compute_ct_host *host, uint32_t vmid,
+                                     struct atl_error *err);
 
 struct compute_ct_space {
     uint64_t used_bytes;
@@ -176,15 +168,14 @@ bool compute_ct_space_wait(const struct compute_ct_run *run, struct compute_ct_s
 /* Returns the device of the file system that a process has mounted at `place`, or 0. */
 dev_t compute_ct_mount_device(pid_t pid, const char *place);
 
-ATL_MUST_CHECK enum atl_code compute_ct_freeze(const struct compute_ct_host *host, uint32_t vmid, bool frozen,
-                                               struct atl_error *err);
+enum atl_code compute_ct_freeze(const struct compute_ct_host *host, uint32_t vmid, bool frozen,
+                                struct atl_error *err);
 bool compute_ct_is_frozen(const struct compute_ct_host *host, uint32_t vmid);
 
 /* Sets the limits of a running container. Errors: ATL_E_STATE the kernel rejected the named file's value. */
-ATL_MUST_CHECK enum atl_code compute_ct_limits_apply(const struct compute_ct_host *host, uint32_t vmid,
-                                                     const Atoll__Lxc__V1__Config *config,
-                                                     const struct compute_ct_host_info *host_info,
-                                                     struct atl_error *err);
+enum atl_code compute_ct_limits_apply(const struct compute_ct_host *host, uint32_t vmid,
+                                      const Atoll__Lxc__V1__Config *config,
+                                      const struct compute_ct_host_info *host_info, struct atl_error *err);
 
 /*
  * Counts the running containers bound to each CPU, except vmid and containers that may use all CPUs. `load`
@@ -217,9 +208,8 @@ void compute_ct_usage(const struct compute_ct_host *host, uint32_t vmid, const s
                       const uint32_t *nets, size_t net_count, struct compute_ct_usage *ret_use);
 
 /* Reads the container's interfaces and addresses from the kernel. Errors: ATL_E_STATE it is not running. */
-ATL_MUST_CHECK enum atl_code compute_ct_interfaces(const struct compute_ct_run *run, struct atl_arena *arena,
-                                                   Atoll__Lxc__V1__GetInterfacesReply *reply,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_interfaces(const struct compute_ct_run *run, struct atl_arena *arena,
+                                    Atoll__Lxc__V1__GetInterfacesReply *reply, struct atl_error *err);
 
 /* --- internal to the driver --- */
 

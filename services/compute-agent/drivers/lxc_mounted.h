@@ -8,10 +8,10 @@
 #include "drivers/lxc.h"
 
 /* Creates or removes the file. The caller holds compute_ct_lock(). Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_ct_mark_mounted(const struct compute_ct_host *host, uint32_t vmid,
-                                                     bool is_mounted, struct atl_error *err);
+enum atl_code compute_ct_mark_mounted(const struct compute_ct_host *host, uint32_t vmid, bool is_mounted,
+                                      struct atl_error *err);
 /* Errors: ATL_E_STATE the file exists. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_unmounted(const struct compute_ct_host *host, uint32_t vmid,
-                                                        struct atl_error *err);
+enum atl_code compute_ct_check_unmounted(const struct compute_ct_host *host, uint32_t vmid,
+                                         struct atl_error *err);
 
 #endif

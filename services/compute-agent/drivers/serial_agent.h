@@ -10,7 +10,7 @@
  * Errors: ATL_E_UNAVAILABLE no agent answers within 2 s; ATL_E_DEADLINE the command was sent, but has no
  * answer yet; ATL_E_IO the agent reports an error.
  */
-ATL_MUST_CHECK enum atl_code compute_serial_agent_wait(const char *path, const char *command, int timeout_s,
-                                                       char **ret_answer, struct atl_error *err);
+enum atl_code compute_serial_agent_wait(const char *path, const char *command, int timeout_s,
+                                        char **ret_answer, struct atl_error *err);
 
 #endif

@@ -25,12 +25,11 @@ struct compute_check {
 void compute_check_done(struct compute_check *check);
 
 /* Takes the result of a step. A start gets the code back. A check records a failure, and gets ATL_OK. */
-ATL_MUST_CHECK enum atl_code compute_guest_pass(const struct compute_guest_task *guest, enum atl_code code,
-                                                const struct atl_error *err);
+enum atl_code compute_guest_pass(const struct compute_guest_task *guest, enum atl_code code,
+                                 const struct atl_error *err);
 /* The same for a step of one setting. The finding names it, also if the error does not. */
-ATL_MUST_CHECK enum atl_code compute_guest_pass_setting(const struct compute_guest_task *guest,
-                                                        const char *setting, enum atl_code code,
-                                                        const struct atl_error *err);
+enum atl_code compute_guest_pass_setting(const struct compute_guest_task *guest, const char *setting,
+                                         enum atl_code code, const struct atl_error *err);
 /* Writes a warning to the log of a start, or records it for a check. */
 ATL_PRINTF(2, 3) void compute_guest_notice(const struct compute_guest_task *guest, const char *format, ...);
 
@@ -45,7 +44,6 @@ void compute_guest_check_each_port(const struct compute_guest_task *guest,
                                    const struct Atoll__Network__V1__PortsRequest *ports);
 
 /* Writes the findings to the task's log. Errors: ATL_E_STATE one is a fault. */
-ATL_MUST_CHECK enum atl_code compute_guest_log_findings(const struct compute_guest_task *guest,
-                                                        struct atl_error *err);
+enum atl_code compute_guest_log_findings(const struct compute_guest_task *guest, struct atl_error *err);
 
 #endif

@@ -62,7 +62,7 @@ static void start_task(struct reserve_op *op, struct atl_revision reserved)
     }
     auto reply = pb_task_task_ref();
     reply.upid = upid;
-    atl_request_reply(options->request, &reply.base);
+    (void)atl_request_reply(options->request, &reply.base);
 }
 
 static void on_reserved(const struct atl_txn_result *result, void *user)

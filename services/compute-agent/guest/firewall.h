@@ -14,16 +14,14 @@ char *compute_firewall_keep_on(const struct compute_agent *compute, uint32_t vmi
                                struct atl_arena *arena);
 
 /* Tells whether a guest's rules are on, while the switch of this cluster keeps them from acting. */
-ATL_MUST_CHECK enum atl_code compute_firewall_is_idle(const struct compute_guest_task *guest,
-                                                      const char *rules, bool *ret_is_idle,
-                                                      struct atl_error *err);
+enum atl_code compute_firewall_is_idle(const struct compute_guest_task *guest, const char *rules,
+                                       bool *ret_is_idle, struct atl_error *err);
 
 /* Returns the error for an arriving guest whose rules would be idle here. */
 enum atl_code compute_firewall_refuse_arrival(struct atl_error *err);
 
 /* Refuses the rules of an arriving guest if they would be idle here. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code compute_firewall_check_arrival(const struct compute_agent *compute,
-                                                            uint32_t vmid, const char *rules,
-                                                            struct atl_error *err);
+enum atl_code compute_firewall_check_arrival(const struct compute_agent *compute, uint32_t vmid,
+                                             const char *rules, struct atl_error *err);
 
 #endif

@@ -88,7 +88,7 @@ static void on_written(const struct atl_txn_result *result, void *user)
 {
     const Atoll__Task__V1__Nothing nothing = pb_task_nothing();
     if (result->code == ATL_OK)
-        atl_request_reply(user, &nothing.base);
+        (void)atl_request_reply(user, &nothing.base);
     else
         atl_request_fail(user, &result->error, NULL);
 }

@@ -32,8 +32,8 @@ void compute_guest_release_volume(const struct compute_agent *compute, const cha
  * Checks that a user may remove the `lock` setting: it is stale only if the guest has no active task.
  * Clean-up and migration recovery are tasks too. Errors: ATL_E_STATE.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_check_lock_stale(const struct compute_agent *compute,
-                                                            const struct compute_guest_kind *kind,
-                                                            uint32_t vmid, struct atl_error *err);
+enum atl_code compute_guest_check_lock_stale(const struct compute_agent *compute,
+                                             const struct compute_guest_kind *kind, uint32_t vmid,
+                                             struct atl_error *err);
 
 #endif

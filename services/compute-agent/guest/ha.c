@@ -350,7 +350,7 @@ static void handle_guests(struct compute_agent *compute, struct atl_request *req
     for (size_t i = 0; i < compute->module_count; i++)
         if (compute->modules[i]->each_state != NULL)
             compute->modules[i]->each_state(compute->module_states[i], add_state, &op);
-    atl_request_reply(request, &op.reply.base);
+    (void)atl_request_reply(request, &op.reply.base);
 }
 
 ATL_HANDLERS(ha_v1_Local, struct compute_agent, .Guests = handle_guests);

@@ -39,20 +39,19 @@ bool compute_ha_forward(struct compute_agent *compute, struct atl_request *reque
  * Refuses to delete a guest that is an HA resource, unless purge is set. *ret_forget: the task must call
  * compute_ha_remove(). Errors: ATL_E_STATE.
  */
-ATL_MUST_CHECK enum atl_code compute_ha_check_removal(const struct compute_agent *compute,
-                                                      const struct compute_guest_kind *kind, uint32_t vmid,
-                                                      bool purge, bool *ret_forget, struct atl_error *err);
+enum atl_code compute_ha_check_removal(const struct compute_agent *compute,
+                                       const struct compute_guest_kind *kind, uint32_t vmid, bool purge,
+                                       bool *ret_forget, struct atl_error *err);
 /* If is_requested, checks that the caller may add HA resources. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_ha_check_add_permission(struct compute_agent *compute,
-                                                             struct atl_request *request, bool is_requested,
-                                                             struct atl_error *err);
+enum atl_code compute_ha_check_add_permission(struct compute_agent *compute, struct atl_request *request,
+                                              bool is_requested, struct atl_error *err);
 
 /* For workers: adds the HA resource in state "started" or "stopped". Errors: from ha-crm. */
-ATL_MUST_CHECK enum atl_code compute_ha_add(struct atl_task *task, const struct compute_guest_kind *kind,
-                                            uint32_t vmid, bool started, struct atl_error *err);
+enum atl_code compute_ha_add(struct atl_task *task, const struct compute_guest_kind *kind, uint32_t vmid,
+                             bool started, struct atl_error *err);
 /* For workers: removes the HA resource, also from rules. A missing resource is not an error. */
-ATL_MUST_CHECK enum atl_code compute_ha_remove(struct atl_task *task, const struct compute_guest_kind *kind,
-                                               uint32_t vmid, struct atl_error *err);
+enum atl_code compute_ha_remove(struct atl_task *task, const struct compute_guest_kind *kind, uint32_t vmid,
+                                struct atl_error *err);
 
 /* The field `ha` of a guest's status: {"managed":1,"state":"started"}; in the arena. */
 const char *compute_ha_json(const struct compute_agent *compute, const struct compute_guest_kind *kind,

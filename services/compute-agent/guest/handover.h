@@ -28,20 +28,19 @@ void compute_handover_init(struct compute_handover *handover, const struct compu
                            const char *source, const char *target, uint32_t vmid);
 
 /* Reads the source file into the arena, bypassing caches. Errors: no quorum, or no answer. */
-ATL_MUST_CHECK enum atl_code compute_handover_read(const struct compute_handover *handover, bool *ret_found,
-                                                   struct atl_file *ret_file, struct atl_error *err);
+enum atl_code compute_handover_read(const struct compute_handover *handover, bool *ret_found,
+                                    struct atl_file *ret_file, struct atl_error *err);
 
 /*
  * Renames the file and replaces its text, if it still has this revision. Errors: ATL_E_CONFLICT the file has
  * changed. After any other error the transaction may have committed: call compute_handover_resolve().
  */
-ATL_MUST_CHECK enum atl_code compute_handover_commit(const struct compute_handover *handover,
-                                                     struct atl_revision revision, const struct atl_buf *text,
-                                                     struct atl_error *err);
+enum atl_code compute_handover_commit(const struct compute_handover *handover, struct atl_revision revision,
+                                      const struct atl_buf *text, struct atl_error *err);
 
 /* Writes the file of a new clone, and hands it to the node `target` unless that is NULL. Errors: as above. */
-ATL_MUST_CHECK enum atl_code compute_handover_clone(struct compute_guest_task *clone, const char *target,
-                                                    const struct atl_buf *text, struct atl_error *err);
+enum atl_code compute_handover_clone(struct compute_guest_task *clone, const char *target,
+                                     const struct atl_buf *text, struct atl_error *err);
 
 /*
  * Returns the final owner and prevents any pending handover. Retries until the tree answers, which can take

@@ -31,7 +31,7 @@ void compute_guest_check_hookscript(const struct compute_agent *compute, struct 
 bool compute_is_snippet(const char *volid);
 
 /* Asks the storage-agent for the file of a snippet. The path lives in the arena. */
-ATL_MUST_CHECK enum atl_code compute_guest_find_snippet(struct compute_guest_task *guest, const char *volid,
-                                                        const char **ret_path, struct atl_error *err);
+enum atl_code compute_guest_find_snippet(struct compute_guest_task *guest, const char *volid,
+                                         const char **ret_path, struct atl_error *err);
 
 #endif

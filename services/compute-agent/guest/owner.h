@@ -12,8 +12,8 @@ struct atl_guest_owner compute_guest_find_owner(const struct compute_agent *comp
                                                 const struct compute_guest_kind *kind, uint32_t vmid);
 
 /* Refuses to delete a control node or a personal desktop. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code compute_guest_check_owner(const struct compute_agent *compute,
-                                                       const struct compute_guest_kind *kind, uint32_t vmid,
-                                                       struct atl_error *err);
+enum atl_code compute_guest_check_owner(const struct compute_agent *compute,
+                                        const struct compute_guest_kind *kind, uint32_t vmid,
+                                        struct atl_error *err);
 
 #endif

@@ -26,21 +26,18 @@ struct compute_preview_loss {
     const char *cause; /* why the bin is not even asked; may be NULL */
 };
 /* Says what the bin keeps, what backups have, and what is lost. */
-ATL_MUST_CHECK enum atl_code compute_preview_add_loss(struct compute_guest_task *guest,
-                                                      const struct compute_preview_loss *loss,
-                                                      struct atl_error *err);
+enum atl_code compute_preview_add_loss(struct compute_guest_task *guest,
+                                       const struct compute_preview_loss *loss, struct atl_error *err);
 
 /* The same for a restore, with its changes. rules: the firewall's file in the backup; may be NULL. */
-ATL_MUST_CHECK enum atl_code compute_preview_add_restore(struct compute_guest_task *guest,
-                                                         const struct compute_preview_loss *loss,
-                                                         const struct compute_reverts *reverts,
-                                                         const char *rules, bool starts,
-                                                         struct atl_error *err);
+enum atl_code compute_preview_add_restore(struct compute_guest_task *guest,
+                                          const struct compute_preview_loss *loss,
+                                          const struct compute_reverts *reverts, const char *rules,
+                                          bool starts, struct atl_error *err);
 
 /* The same for volumes that a guest loses by a change of its settings. deletion: has only the volumes. */
-ATL_MUST_CHECK enum atl_code compute_preview_add_drop(struct compute_guest_task *guest,
-                                                      const struct compute_preview_loss *loss,
-                                                      struct atl_error *err);
+enum atl_code compute_preview_add_drop(struct compute_guest_task *guest,
+                                       const struct compute_preview_loss *loss, struct atl_error *err);
 
 /* --- the search in backups (task_preview_backups.c) --- */
 

@@ -5,12 +5,11 @@
 #include "task/task.h"
 
 /* Fails for the source of a fleet. The store would refuse too, but only after the disks are gone. */
-ATL_MUST_CHECK enum atl_code compute_guest_check_fleets(struct atl_task *task, uint32_t vmid,
-                                                        struct atl_error *err);
+enum atl_code compute_guest_check_fleets(struct atl_task *task, uint32_t vmid, struct atl_error *err);
 /* Without `purges`, it only names the jobs that keep the id. A failure is a warning. */
 void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges);
 /* Tells a preview what that would do. */
-ATL_MUST_CHECK enum atl_code compute_guest_preview_jobs(struct atl_task *task, uint32_t vmid, bool purges,
-                                                        struct atl_error *err);
+enum atl_code compute_guest_preview_jobs(struct atl_task *task, uint32_t vmid, bool purges,
+                                         struct atl_error *err);
 
 #endif

@@ -384,7 +384,7 @@ static void list_unfinished(struct compute_repairs *repairs, struct atl_request 
                 pb_guest_list_unfinished_reply_add_entry(&reply, arena, &capacity, row);
         }
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(guest_v1_Repairs, struct compute_repairs, .ListUnfinished = list_unfinished);

@@ -119,7 +119,7 @@ enum atl_code compute_guest_check_resize(struct compute_guest_task *guest, uint6
 
 void compute_guest_end_resize(struct compute_guest_task *guest)
 {
-    (void)!compute_guest_check_resize(guest, 0, 0, NULL); /* the reservation also expires */
+    (void)compute_guest_check_resize(guest, 0, 0, NULL); /* the reservation also expires */
 }
 
 enum atl_code compute_guest_read_firewall(const struct compute_guest_task *guest, char **ret_text,

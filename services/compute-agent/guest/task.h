@@ -33,47 +33,43 @@ struct compute_guest_task {
 /* --- configuration file (task.c) --- */
 
 /* Reads the file from config-store into guest->file. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code compute_guest_read_file(struct compute_guest_task *guest, struct atl_error *err);
+enum atl_code compute_guest_read_file(struct compute_guest_task *guest, struct atl_error *err);
 /* Errors of both: ATL_E_CONFLICT the file has another revision, or the worker has lost its tree lock. */
-ATL_MUST_CHECK enum atl_code compute_guest_write_file(struct compute_guest_task *guest,
-                                                      const struct atl_buf *text, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_guest_delete_file(struct compute_guest_task *guest,
-                                                       struct atl_error *err);
+enum atl_code compute_guest_write_file(struct compute_guest_task *guest, const struct atl_buf *text,
+                                       struct atl_error *err);
+enum atl_code compute_guest_delete_file(struct compute_guest_task *guest, struct atl_error *err);
 /* Writes the file and claims an identity (pure/codec/guest_identity.h). NULL keeps the present one. */
-ATL_MUST_CHECK enum atl_code compute_guest_write_with_identity(struct compute_guest_task *guest,
-                                                               const char *text, const char *identity,
-                                                               struct atl_error *err);
+enum atl_code compute_guest_write_with_identity(struct compute_guest_task *guest, const char *text,
+                                                const char *identity, struct atl_error *err);
 /* Returns the identity in the file that was last read, or NULL. */
 char *compute_guest_identity(const struct compute_guest_task *guest);
 /* Writes the files of two guests in one transaction. Read them again before the next write. */
-ATL_MUST_CHECK enum atl_code compute_guest_write_both(const struct compute_guest_task *guest,
-                                                      const struct atl_buf *text,
-                                                      const struct compute_guest_task *other,
-                                                      const struct atl_buf *other_text,
-                                                      struct atl_error *err);
+enum atl_code compute_guest_write_both(const struct compute_guest_task *guest, const struct atl_buf *text,
+                                       const struct compute_guest_task *other,
+                                       const struct atl_buf *other_text, struct atl_error *err);
 /*
  * Deletes the file of a guest that was complete. If something with its id remains, the same transaction
  * retires the id (pure/access/retired.h). purges_jobs: the caller removes the id from the backup jobs.
  * former: the guest's line for that record (pure/guest/former_guest.h), or NULL.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs,
-                                                  const char *former, struct atl_error *err);
+enum atl_code compute_guest_retire(struct compute_guest_task *guest, bool purges_jobs, const char *former,
+                                   struct atl_error *err);
 
 /*
  * A write fails if it exceeds a limit of the guest's pool. These two ask before a step that cannot be undone.
  * Errors: ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_check_file(struct compute_guest_task *guest,
-                                                      const struct atl_buf *text, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_guest_check_resize(struct compute_guest_task *guest, uint64_t now_bytes,
-                                                        uint64_t size_bytes, struct atl_error *err);
+enum atl_code compute_guest_check_file(struct compute_guest_task *guest, const struct atl_buf *text,
+                                       struct atl_error *err);
+enum atl_code compute_guest_check_resize(struct compute_guest_task *guest, uint64_t now_bytes,
+                                         uint64_t size_bytes, struct atl_error *err);
 
 /* Frees the room that compute_guest_check_resize() has reserved in the pool. */
 void compute_guest_end_resize(struct compute_guest_task *guest);
 
 /* Reads the guest's firewall rules into its arena; NULL if it has none. */
-ATL_MUST_CHECK enum atl_code compute_guest_read_firewall(const struct compute_guest_task *guest,
-                                                         char **ret_text, struct atl_error *err);
+enum atl_code compute_guest_read_firewall(const struct compute_guest_task *guest, char **ret_text,
+                                          struct atl_error *err);
 
 /* --- tree lock (task.c) --- */
 
@@ -81,11 +77,10 @@ ATL_MUST_CHECK enum atl_code compute_guest_read_firewall(const struct compute_gu
  * Waits up to 10 s for the lock. Without a quorum it fails at once, unless wait_for_quorum is set.
  * Errors: ATL_E_CONFLICT another holder has the lock.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_acquire_lock(struct compute_guest_task *guest,
-                                                        bool wait_for_quorum, struct atl_error *err);
+enum atl_code compute_guest_acquire_lock(struct compute_guest_task *guest, bool wait_for_quorum,
+                                         struct atl_error *err);
 /* Long steps call this regularly: a lock expires after 60 s. Errors: ATL_E_CANCELLED the task was stopped. */
-ATL_MUST_CHECK enum atl_code compute_guest_renew_lock(struct compute_guest_task *guest,
-                                                      struct atl_error *err);
+enum atl_code compute_guest_renew_lock(struct compute_guest_task *guest, struct atl_error *err);
 /* Does nothing if the lock is not held. */
 void compute_guest_release_lock(struct compute_guest_task *guest);
 /* For the agent: releases the tree locks that a killed worker has held. Does not block. */
@@ -102,20 +97,20 @@ bool compute_guest_free_volumes(struct compute_guest_task *guest, const char *co
  * Removes all volumes with the guest's id, except guest->keep. An unreadable storage or a failed removal logs
  * a warning and sets *ret_complete to false. Errors: the volumes cannot be listed.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_free_unreferenced(struct compute_guest_task *guest,
-                                                             bool *ret_complete, struct atl_error *err);
+enum atl_code compute_guest_free_unreferenced(struct compute_guest_task *guest, bool *ret_complete,
+                                              struct atl_error *err);
 
 /* Checks that the file is still a reservation. lock: its `lock` setting. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code compute_guest_check_reserved(const struct compute_guest_task *guest,
-                                                          const char *lock, struct atl_error *err);
+enum atl_code compute_guest_check_reserved(const struct compute_guest_task *guest, const char *lock,
+                                           struct atl_error *err);
 /* Undoes a failed creation. If a volume cannot be removed, the file remains and the agent cleans up later. */
 void compute_guest_undo_create(struct compute_guest_task *guest, const char *const *volumes, size_t count);
 /*
  * Removes the leftovers of an interrupted creation: its volumes, then the reserved file, which the caller has
  * read. Errors: ATL_E_UNAVAILABLE volumes may remain; the file keeps the id reserved until a retry succeeds.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_remove_leftovers(struct compute_guest_task *guest,
-                                                            bool may_have_volumes, struct atl_error *err);
+enum atl_code compute_guest_remove_leftovers(struct compute_guest_task *guest, bool may_have_volumes,
+                                             struct atl_error *err);
 
 /* Lines of a text, in the arena; NULL-terminated. */
 const char **compute_guest_split_lines(const char *text, struct atl_arena *arena);

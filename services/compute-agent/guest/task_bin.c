@@ -48,7 +48,7 @@ enum atl_code compute_bin_call_storage(struct compute_guest_task *guest, const s
     struct atl_bus *bus = NULL;
     enum atl_code code = ATL_OK;
     ATL_TRY(atl_task_bus(guest->task, &bus, err));
-    (void)!compute_guest_renew_lock(guest, NULL); /* the next write notices a lost lock */
+    (void)compute_guest_renew_lock(guest, NULL); /* the next write notices a lost lock */
     do
         code = atl_bus_call_wait(bus, rpc, input, &options, guest->arena, ret_output, err);
     while (code == ATL_E_UNAVAILABLE && atl_wait_pause(&wait));

@@ -28,9 +28,9 @@ struct compute_bin_deletion {
  * Deletes the guest, whose file the caller has read, if the bin keeps it. Otherwise it changes nothing, and
  * leaves *ret_is_kept false. Errors: ATL_E_STATE the storage of a volume cannot be read now.
  */
-ATL_MUST_CHECK enum atl_code compute_bin_delete(struct compute_guest_task *guest,
-                                                const struct compute_bin_deletion *deletion,
-                                                bool *ret_is_kept, struct atl_error *err);
+enum atl_code compute_bin_delete(struct compute_guest_task *guest,
+                                 const struct compute_bin_deletion *deletion, bool *ret_is_kept,
+                                 struct atl_error *err);
 
 /* Returns the line for compute_guest_retire() of a guest that skips the bin. Call it before it leaves its
  * jobs. */
@@ -45,10 +45,9 @@ struct compute_bin_verdict {
     size_t count;
 };
 /* Changes nothing. It examines the volumes also if the bin is off. */
-ATL_MUST_CHECK enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
-                                                 const struct compute_bin_deletion *deletion,
-                                                 struct compute_bin_verdict *ret_verdict,
-                                                 struct atl_error *err);
+enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
+                                  const struct compute_bin_deletion *deletion,
+                                  struct compute_bin_verdict *ret_verdict, struct atl_error *err);
 
 /* The volumes that a guest is about to lose. */
 struct compute_bin_drop {
@@ -65,9 +64,8 @@ struct compute_bin_drop {
  * removal does nothing. compute_bin_collect(), or else the agent, moves those that the file no longer names
  * into the bin.
  */
-ATL_MUST_CHECK enum atl_code compute_bin_announce(struct compute_guest_task *guest,
-                                                  const struct compute_bin_drop *drop,
-                                                  struct atl_bin *ret_entries, struct atl_error *err);
+enum atl_code compute_bin_announce(struct compute_guest_task *guest, const struct compute_bin_drop *drop,
+                                   struct atl_bin *ret_entries, struct atl_error *err);
 /* Only warns of a failure. */
 void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin *entries);
 
@@ -79,23 +77,22 @@ void compute_bin_limit_states(struct compute_guest_task *guest);
 struct compute_guest_task compute_bin_guest_of(struct atl_task *task, const Atoll__Bin__V1__Record *record,
                                                struct atl_arena *arena);
 /* Reads the guest's file. Errors: ATL_E_ABSENT it is missing, or is not the entry's placeholder. */
-ATL_MUST_CHECK enum atl_code compute_bin_read_placeholder(struct compute_guest_task *guest,
-                                                          const struct atl_bin_entry *entry,
-                                                          struct atl_error *err);
+enum atl_code compute_bin_read_placeholder(struct compute_guest_task *guest,
+                                           const struct atl_bin_entry *entry, struct atl_error *err);
 /* Writes the record, and the guest's file unless `text` is NULL. Errors: ATL_E_CONFLICT one has changed. */
-ATL_MUST_CHECK enum atl_code compute_bin_write(struct compute_guest_task *guest, struct atl_bin_entry *entry,
-                                               const char *text, struct atl_error *err);
+enum atl_code compute_bin_write(struct compute_guest_task *guest, struct atl_bin_entry *entry,
+                                const char *text, struct atl_error *err);
 /* Moves all volumes of an entry in the state "moving" into the bin, and deletes its placeholder. */
-ATL_MUST_CHECK enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bin_entry *entry,
-                                                struct atl_error *err);
+enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bin_entry *entry,
+                                 struct atl_error *err);
 
 /* Calls a method of BinVolumes once storage-agent has seen this revision. It waits for a restart of that
  * agent. */
-ATL_MUST_CHECK enum atl_code compute_bin_call_storage(
-    struct compute_guest_task *guest, const struct atl_rpc *rpc, const ProtobufCMessage *input,
-    struct atl_revision revision, const ProtobufCMessage **ret_output, struct atl_error *err);
+enum atl_code compute_bin_call_storage(struct compute_guest_task *guest, const struct atl_rpc *rpc,
+                                       const ProtobufCMessage *input, struct atl_revision revision,
+                                       const ProtobufCMessage **ret_output, struct atl_error *err);
 /* Returns a file of the tree, or "" if it is missing. */
-ATL_MUST_CHECK enum atl_code compute_bin_read_text(const struct compute_guest_task *guest, const char *path,
-                                                   const char **ret_text, struct atl_error *err);
+enum atl_code compute_bin_read_text(const struct compute_guest_task *guest, const char *path,
+                                    const char **ret_text, struct atl_error *err);
 
 #endif

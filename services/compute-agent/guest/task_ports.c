@@ -52,6 +52,6 @@ void compute_ports_unplug(struct atl_task *task, const Atoll__Network__V1__Ports
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const ProtobufCMessage *output = NULL;
     if (ports->n_nic > 0)
-        (void)!atl_task_call(task, &atl_rpc_network_v1_Ports_Unplug, &ports->base, 2 * ATL_SECOND, &arena,
-                             &output, NULL);
+        (void)atl_task_call(task, &atl_rpc_network_v1_Ports_Unplug, &ports->base, 2 * ATL_SECOND, &arena,
+                            &output, NULL);
 }

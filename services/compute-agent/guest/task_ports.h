@@ -9,13 +9,11 @@
  * A request without interfaces succeeds at once. An error names the setting. ret_bridge_mtus (may be NULL)
  * gets one number for each interface, in the arena.
  */
-ATL_MUST_CHECK enum atl_code compute_ports_check(struct atl_task *task,
-                                                 const Atoll__Network__V1__PortsRequest *ports,
-                                                 struct atl_arena *arena, const uint32_t **ret_bridge_mtus,
-                                                 struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ports_plug(struct atl_task *task,
-                                                const Atoll__Network__V1__PortsRequest *ports,
-                                                struct atl_error *err);
+enum atl_code compute_ports_check(struct atl_task *task, const Atoll__Network__V1__PortsRequest *ports,
+                                  struct atl_arena *arena, const uint32_t **ret_bridge_mtus,
+                                  struct atl_error *err);
+enum atl_code compute_ports_plug(struct atl_task *task, const Atoll__Network__V1__PortsRequest *ports,
+                                 struct atl_error *err);
 /* It ignores failures, because sdn-agent also notices that the links are gone. */
 void compute_ports_unplug(struct atl_task *task, const Atoll__Network__V1__PortsRequest *ports);
 

@@ -183,7 +183,7 @@ static void handle_cpu_level(struct compute_agent *compute, struct atl_request *
 {
     auto reply = pb_qemu_cpu_level();
     pb_qemu_cpu_level_set_model(&reply, compute_own_cpu_level(compute, atl_request_arena(request)));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void on_cpu_known(const char *model, void *user)
@@ -277,7 +277,8 @@ static void handle_preview_container(struct compute_agent *compute, struct atl_r
 static void handle_presets(struct compute_agent *, struct atl_request *request,
                            const Atoll__Qemu__V1__PresetsRequest *)
 {
-    atl_request_reply(request, &compute_presets_read(compute_presets_text, atl_request_arena(request))->base);
+    (void)atl_request_reply(request,
+                            &compute_presets_read(compute_presets_text, atl_request_arena(request))->base);
 }
 
 ATL_HANDLERS(qemu_v1_Launcher, struct compute_agent, .Launch = handle_launch_vm, .Preview = handle_preview_vm,

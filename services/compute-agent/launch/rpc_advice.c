@@ -42,7 +42,7 @@ static void answer_advice(const char *cpu, void *user)
         compute_advise(op->config, cpu, atl_request_arena(op->request));
     struct atl_error error = {0};
     if (op->apply == NULL)
-        atl_request_reply(op->request, &list->base);
+        (void)atl_request_reply(op->request, &list->base);
     else if (apply_advice(op, list, &error) != ATL_OK)
         atl_request_fail(op->request, &error, NULL);
 }

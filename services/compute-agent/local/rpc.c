@@ -48,7 +48,7 @@ static void reply_entrance(struct compute_agent *compute, struct atl_request *re
     reply.lxc_path = module->host.run_dir;
     reply.pid = (uint32_t)guest->run.init;
     reply.started = guest->run.init_start;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void rpc_exec(struct compute_agent *compute, struct atl_request *request,
@@ -96,7 +96,7 @@ static void rpc_cpusets(struct compute_agent *compute, struct atl_request *reque
         if (row->cpus != NULL)
             pb_local_cpusets_reply_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- tasks --- */

@@ -69,7 +69,7 @@ static void on_effects_reply(const struct atl_reply *answer, void *user)
         atl_request_warn(affinity_op->request, "the rules of high availability were not checked: %s",
                          answer->error.text);
     }
-    atl_request_reply(affinity_op->request, &affinity_op->reply.base);
+    (void)atl_request_reply(affinity_op->request, &affinity_op->reply.base);
 }
 
 void compute_vm_affinity_reply(struct compute_agent *compute, struct atl_request *request, uint32_t vmid,

@@ -18,9 +18,9 @@ atl_task_fn compute_ct_task_migrate, compute_ct_task_remote;
  * file, which the caller has read. After a failure the reservation remains, and the agent's clean-up removes
  * it with its volumes.
  */
-ATL_MUST_CHECK enum atl_code compute_guest_receive(struct compute_guest_task *task,
-                                                   const Atoll__Remote__V1__IncomingRequest *incoming,
-                                                   struct atl_error *err);
+enum atl_code compute_guest_receive(struct compute_guest_task *task,
+                                    const Atoll__Remote__V1__IncomingRequest *incoming,
+                                    struct atl_error *err);
 
 /* Receiving a guest from Proxmox VE; see migration/mtunnel.h. */
 atl_task_fn compute_vm_task_mtunnel, compute_ct_task_mtunnel;

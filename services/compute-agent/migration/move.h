@@ -24,17 +24,16 @@ struct compute_move_link {
 void compute_move_link_done(struct compute_move_link *link);
 
 /* Sends the message as this step. It sets `kind`; the caller has set the other fields. */
-ATL_MUST_CHECK enum atl_code compute_move_send_message(struct compute_move_link *link,
-                                                       enum compute_move_step step,
-                                                       Atoll__Qemu__V1__MigrationMessage *message,
-                                                       struct atl_error *err);
+enum atl_code compute_move_send_message(struct compute_move_link *link, enum compute_move_step step,
+                                        Atoll__Qemu__V1__MigrationMessage *message, struct atl_error *err);
 /*
  * Reads the next message into the arena.
  * Errors: ATL_E_DEADLINE no complete message yet, call again; ATL_E_UNAVAILABLE the peer disconnected.
  */
-ATL_MUST_CHECK enum atl_code compute_move_receive_message(
-    struct compute_move_link *link, atl_ns deadline, struct atl_arena *arena,
-    const Atoll__Qemu__V1__MigrationMessage **ret_message, struct atl_error *err);
+enum atl_code compute_move_receive_message(struct compute_move_link *link, atl_ns deadline,
+                                           struct atl_arena *arena,
+                                           const Atoll__Qemu__V1__MigrationMessage **ret_message,
+                                           struct atl_error *err);
 
 /* --- handover --- */
 
@@ -53,8 +52,8 @@ typedef enum atl_code compute_move_action_fn(struct compute_vm_task *worker, str
 compute_move_action_fn compute_move_unlock;
 
 /* Repeats fn until it succeeds or `limit` has passed. Reconnects to the hypervisor between attempts. */
-ATL_MUST_CHECK enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_action_fn *fn,
-                                                atl_ns limit, struct atl_error *err);
+enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_action_fn *fn, atl_ns limit,
+                                 struct atl_error *err);
 constexpr atl_ns COMPUTE_MOVE_RETRY_TIME = 600 * ATL_SECOND;
 #define COMPUTE_MOVE_FOREVER INT64_MAX
 
@@ -62,8 +61,8 @@ constexpr atl_ns COMPUTE_MOVE_RETRY_TIME = 600 * ATL_SECOND;
  * Waits until libvirt has cleaned up after a killed QEMU, or `limit` has passed. *ret_state is
  * COMPUTE_STOPPED in the first case.
  */
-ATL_MUST_CHECK enum atl_code compute_move_wait_for_exit(struct compute_vm_task *worker, atl_ns limit,
-                                                        enum compute_state *ret_state, struct atl_error *err);
+enum atl_code compute_move_wait_for_exit(struct compute_vm_task *worker, atl_ns limit,
+                                         enum compute_state *ret_state, struct atl_error *err);
 
 /* --- the dirty bitmaps of backups (vm_bitmaps.c) --- */
 
@@ -74,9 +73,8 @@ ATL_MUST_CHECK enum atl_code compute_move_wait_for_exit(struct compute_vm_task *
 void compute_move_offer_bitmaps(struct compute_vm_task *worker, const struct compute_move_input *input,
                                 uint64_t limit_bytes_s, Atoll__Qemu__V1__Prepare *prepare);
 /* On both nodes, before the memory moves: gives the copies their names in the stream. */
-ATL_MUST_CHECK enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
-                                                      const Atoll__Qemu__V1__Prepare *prepare,
-                                                      struct atl_error *err);
+enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
+                                       const Atoll__Qemu__V1__Prepare *prepare, struct atl_error *err);
 /* On the target, before the guest resumes: turns the copies that have arrived into the bitmaps. */
 void compute_move_accept_bitmaps(struct compute_vm_task *worker, const Atoll__Qemu__V1__Prepare *prepare);
 
@@ -107,30 +105,25 @@ bool compute_move_has_mode(const Atoll__Qemu__V1__Moving *planned, enum compute_
  * On the target: compute_move_alloc_volume() creates an empty volume. compute_move_receive_volume() creates
  * one that the source's storage-agent fills, and records the job for recovery. Both fill in ret_moved.
  */
-ATL_MUST_CHECK enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
-                                                       const Atoll__Qemu__V1__Moving *planned, bool cloudinit,
-                                                       Atoll__Qemu__V1__Moved *ret_moved,
-                                                       struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
-                                                         const Atoll__Qemu__V1__Moving *planned,
-                                                         Atoll__Qemu__V1__Moved *ret_moved,
-                                                         struct compute_move_jobs *jobs,
-                                                         struct atl_error *err);
+enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
+                                        const Atoll__Qemu__V1__Moving *planned, bool cloudinit,
+                                        Atoll__Qemu__V1__Moved *ret_moved, struct atl_error *err);
+enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
+                                          const Atoll__Qemu__V1__Moving *planned,
+                                          Atoll__Qemu__V1__Moved *ret_moved, struct compute_move_jobs *jobs,
+                                          struct atl_error *err);
 /* At the source: begins to send a volume. */
-ATL_MUST_CHECK enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
-                                                      const struct compute_move_volume *volume,
-                                                      const Atoll__Bus__V1__StreamOffer *offer,
-                                                      uint64_t limit_kib_s, struct compute_move_jobs *jobs,
-                                                      struct atl_error *err);
+enum atl_code compute_move_send_volume(struct compute_vm_task *worker,
+                                       const struct compute_move_volume *volume,
+                                       const Atoll__Bus__V1__StreamOffer *offer, uint64_t limit_kib_s,
+                                       struct compute_move_jobs *jobs, struct atl_error *err);
 /* At the source, after the volume has arrived as to_volid: copies the snapshots that lie next to it. */
-ATL_MUST_CHECK enum atl_code compute_move_send_snapshots(struct compute_vm_task *worker,
-                                                         const struct compute_move_volume *volume,
-                                                         const char *to_volid, uint64_t limit_kib_s,
-                                                         struct atl_error *err);
+enum atl_code compute_move_send_snapshots(struct compute_vm_task *worker,
+                                          const struct compute_move_volume *volume, const char *to_volid,
+                                          uint64_t limit_kib_s, struct atl_error *err);
 /* Waits until all jobs succeed. Errors: the first failure, with its drive name; ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code compute_move_jobs_done(struct compute_vm_task *worker,
-                                                    const struct compute_move_jobs *jobs,
-                                                    struct atl_error *err);
+enum atl_code compute_move_jobs_done(struct compute_vm_task *worker, const struct compute_move_jobs *jobs,
+                                     struct atl_error *err);
 void compute_move_jobs_cancel(struct compute_vm_task *worker, const struct compute_move_jobs *jobs);
 
 /* --- host information --- */
@@ -139,8 +132,8 @@ void compute_move_jobs_cancel(struct compute_vm_task *worker, const struct compu
 const char *compute_move_accel(struct compute_vm_task *worker);
 
 /* Lists the guest's volumes on local storages, NULL-terminated. Errors: the volumes cannot be listed. */
-ATL_MUST_CHECK enum atl_code compute_move_own_volumes(struct compute_vm_task *worker,
-                                                      const char ***ret_volumes, struct atl_error *err);
+enum atl_code compute_move_own_volumes(struct compute_vm_task *worker, const char ***ret_volumes,
+                                       struct atl_error *err);
 
 /* Recovery after an interrupted "qmigrate" or "qmreceive" task (`upid` in the specification). */
 compute_move_action_fn compute_move_recover_source, compute_move_recover_target;

@@ -16,14 +16,12 @@ constexpr int COMPUTE_MTUNNEL_VOLUMES_MAX = 512;
 /* --- the agent (rpc_mtunnel.c, rpc_mtunnel_admit.c) --- */
 
 /* Errors: ATL_E_DENIED the caller may not allocate there. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_check_storage(const struct compute_agent *compute,
-                                                           struct atl_request *request, const char *storage,
-                                                           struct atl_error *err);
+enum atl_code compute_mtunnel_check_storage(const struct compute_agent *compute, struct atl_request *request,
+                                            const char *storage, struct atl_error *err);
 /* bridge may be NULL. Errors: ATL_E_INVALID the node lacks it. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_find_bridge(const struct compute_agent *compute,
-                                                         const struct compute_guest_kind *kind,
-                                                         const char *field, const char *bridge,
-                                                         struct atl_error *err);
+enum atl_code compute_mtunnel_find_bridge(const struct compute_agent *compute,
+                                          const struct compute_guest_kind *kind, const char *field,
+                                          const char *bridge, struct atl_error *err);
 enum atl_code compute_mtunnel_admit(struct compute_agent *compute, struct atl_request *request,
                                     const Atoll__Remote__V1__AdmitRequest *in, struct atl_error *err);
 
@@ -67,30 +65,27 @@ struct compute_mtunnel {
 };
 
 /* mtunnel_commands.c. Both return an error only if the tunnel must end. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_run_line(struct compute_mtunnel *tunnel, const char *line,
-                                                      size_t length, struct atl_arena *arena,
-                                                      struct atl_error *err);
+enum atl_code compute_mtunnel_run_line(struct compute_mtunnel *tunnel, const char *line, size_t length,
+                                       struct atl_arena *arena, struct atl_error *err);
 /* Answers a waiting query-disk-import if the result is there or the time is over. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_answer_query(struct compute_mtunnel *tunnel,
-                                                          struct atl_error *err);
+enum atl_code compute_mtunnel_answer_query(struct compute_mtunnel *tunnel, struct atl_error *err);
 /* Removes the reservation and all new volumes, unless the guest has arrived. The agent retries a failure. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_remove_guest(struct compute_mtunnel *tunnel,
-                                                          struct atl_error *err);
+enum atl_code compute_mtunnel_remove_guest(struct compute_mtunnel *tunnel, struct atl_error *err);
 
 /* mtunnel_import.c */
 constexpr int COMPUTE_MTUNNEL_IMPORT_FDS = 3;
 /* Connects to the task that storage-agent has started. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_import_begin(struct compute_mtunnel *tunnel,
-                                                          const Atoll__Remote__V1__ImportReply *started,
-                                                          struct atl_error *err);
+enum atl_code compute_mtunnel_import_begin(struct compute_mtunnel *tunnel,
+                                           const Atoll__Remote__V1__ImportReply *started,
+                                           struct atl_error *err);
 /* Takes the connection if the import waits for one. */
 void compute_mtunnel_import_attach(struct compute_mtunnel *tunnel, int *fd);
 void compute_mtunnel_import_watch(const struct compute_mtunnel *tunnel,
                                   struct pollfd ret_fds[COMPUTE_MTUNNEL_IMPORT_FDS]);
 /* Handles what poll() has found. Errors: ATL_E_INVALID bytes have followed the end of the stream. */
-ATL_MUST_CHECK enum atl_code compute_mtunnel_import_step(struct compute_mtunnel *tunnel,
-                                                         const struct pollfd fds[COMPUTE_MTUNNEL_IMPORT_FDS],
-                                                         struct atl_error *err);
+enum atl_code compute_mtunnel_import_step(struct compute_mtunnel *tunnel,
+                                          const struct pollfd fds[COMPUTE_MTUNNEL_IMPORT_FDS],
+                                          struct atl_error *err);
 /* The source has asked for the result; see compute_control_is_stream_over(). */
 void compute_mtunnel_import_note_query(struct compute_mtunnel *tunnel);
 /* Closes everything. A task that still runs then leaves no volume. */

@@ -50,7 +50,7 @@ static void on_probed(struct compute_job *job)
 {
     const struct processor_job *own = (struct processor_job *)job;
     if (job->code == ATL_OK)
-        atl_request_reply(own->request, &own->result->base);
+        (void)atl_request_reply(own->request, &own->result->base);
     else
         atl_request_fail(own->request, &job->error, NULL);
     free_processor_job(job);

@@ -19,9 +19,7 @@ void compute_move_compare_processors(struct compute_vm_module *qemu, struct atl_
                                      void (*then)(void *user), void *user);
 
 /* The target's side: Migration.OfferProcessor. */
-ATL_MUST_CHECK enum atl_code compute_move_offer_processor(struct compute_vm_module *qemu,
-                                                          struct atl_request *request,
-                                                          const Atoll__Qemu__V1__Processor *guest,
-                                                          struct atl_error *err);
+enum atl_code compute_move_offer_processor(struct compute_vm_module *qemu, struct atl_request *request,
+                                           const Atoll__Qemu__V1__Processor *guest, struct atl_error *err);
 
 #endif

@@ -17,8 +17,8 @@ bool compute_remote_offer_from_text(const char *text, size_t *ret_index, struct 
 
 /* Waits for a job of the local storage-agent that copies one of the volumes. Cancels the job after a failure.
  */
-ATL_MUST_CHECK enum atl_code compute_remote_wait_copy(struct compute_guest_task *task,
-                                                      const struct compute_remote_guest *guest, size_t index,
-                                                      const char *job, struct atl_error *err);
+enum atl_code compute_remote_wait_copy(struct compute_guest_task *task,
+                                       const struct compute_remote_guest *guest, size_t index,
+                                       const char *job, struct atl_error *err);
 
 #endif

@@ -169,7 +169,7 @@ static void handle_survey(struct compute_ct_module *module, struct atl_request *
             reply.missing_bridge[reply.n_missing_bridge++] = in->bridge[i];
     pb_lxc_survey_reply_set_running(&reply, compute_ct_refresh_guest(module, in->vmid) != NULL);
     reply.hypervisor = atl_arena_strdup(arena, module->driver->name);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static bool is_starting(const struct compute_ct_module *module, uint32_t vmid)
@@ -201,7 +201,7 @@ static void handle_look(struct compute_ct_module *module, struct atl_request *re
     reply.running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (!reply.running && !reply.starting && compute_task_newest(module->compute, "vzstart", in->vmid, &info))
         reply.failure = atl_arena_strdup(arena, info.exit);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(lxc_v1_Moving, struct compute_ct_module, .Survey = handle_survey, .Wake_try = handle_wake,

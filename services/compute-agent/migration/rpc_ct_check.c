@@ -114,5 +114,5 @@ void compute_ct_rpc_migrate_precondition(struct atl_request *request, const Prot
             add_node(&check_op, node);
     }
     check_op.reply.n_allowed = check_op.reply.n_allowed_nodes;
-    atl_request_reply(request, &check_op.reply.base);
+    (void)atl_request_reply(request, &check_op.reply.base);
 }

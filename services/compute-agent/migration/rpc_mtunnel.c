@@ -76,7 +76,7 @@ static void answer_open(struct atl_request *request, const char *upid, void *use
     pb_remote_tunnel_reply_set_upid(&reply, upid);
     pb_remote_tunnel_reply_set_socket(
         &reply, compute_control_socket(op->create.kind, op->create.vmid, false, atl_request_arena(request)));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void on_present_volumes(const struct atl_reply *reply, void *user)
@@ -276,7 +276,7 @@ static void offer_when_ready(struct atl_request *request, bool cancelled, void *
     const Atoll__Console__V1__Offer *offer = user;
     struct atl_error error = {0};
     if (access(offer->socket, F_OK) == 0) {
-        atl_request_reply(request, &offer->base);
+        (void)atl_request_reply(request, &offer->base);
         return;
     }
     if (!cancelled && atl_request_remaining(request) > ATL_SECOND) {

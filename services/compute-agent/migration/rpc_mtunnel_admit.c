@@ -54,7 +54,7 @@ static enum atl_code admit_vm(struct admission *admission, struct atl_buf *out, 
         compute_vm_check_config_permission(qemu, admission->request, create.vmid, NULL, NULL, config, err));
     ATL_TRY(compute_vm_check_create_permission(qemu, admission->request, &create, err));
     ATL_TRY(compute_vm_check_settings(qemu, admission->request, create.vmid, config, err));
-    (void)!compute_config_check(config, errors); /* errors are counted below */
+    (void)compute_config_check(config, errors); /* errors are counted below */
     compute_request_check(config, config, create.vmid, errors);
     if (errors->count > 0)
         return atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s", errors->items[0].text);

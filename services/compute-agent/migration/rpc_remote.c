@@ -309,7 +309,7 @@ static void answer_state(struct compute_agent *compute, const struct compute_gue
                              compute->options.state_dir, info.upid),
             arena);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void get_vm_state(struct compute_vm_module *qemu, struct atl_request *request,

@@ -368,7 +368,7 @@ static void answer_precondition(const struct precondition_op *op)
     else if (compute_ha_managed(qemu->compute, &compute_vm_kind, in->vmid))
         compute_vm_affinity_reply(qemu->compute, request, in->vmid, &reply);
     else
-        atl_request_reply(request, &reply.base);
+        (void)atl_request_reply(request, &reply.base);
 }
 
 static void on_answer_arrived(void *user)
@@ -528,8 +528,8 @@ static void handle_listening(struct compute_vm_module *qemu, struct atl_request 
     reply.upid = in->upid;
     reply.offer = in->offer;
     if (waiting != NULL)
-        atl_request_reply(waiting, &reply.base);
-    atl_request_reply(request, &done.base);
+        (void)atl_request_reply(waiting, &reply.base);
+    (void)atl_request_reply(request, &done.base);
 }
 
 ATL_HANDLERS(qemu_v1_Migration, struct compute_vm_module, .Receive_try = handle_receive,

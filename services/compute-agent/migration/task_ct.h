@@ -25,24 +25,21 @@ struct compute_ct_move_op {
 };
 
 /* Calls the target node. to_the_end: continues even if the task is stopped. */
-ATL_MUST_CHECK enum atl_code compute_ct_move_call_target(struct compute_ct_move_op *move_op,
-                                                         const struct atl_rpc *rpc,
-                                                         const ProtobufCMessage *input, bool to_the_end,
-                                                         const ProtobufCMessage **ret_output,
-                                                         struct atl_error *err);
+enum atl_code compute_ct_move_call_target(struct compute_ct_move_op *move_op, const struct atl_rpc *rpc,
+                                          const ProtobufCMessage *input, bool to_the_end,
+                                          const ProtobufCMessage **ret_output, struct atl_error *err);
 
 /* Saves the state that a recovery task needs. */
-ATL_MUST_CHECK enum atl_code compute_ct_move_save_notes(struct compute_ct_move_op *move_op,
-                                                        struct atl_error *err);
+enum atl_code compute_ct_move_save_notes(struct compute_ct_move_op *move_op, struct atl_error *err);
 /* Loads the notes of an interrupted task. Returns false if it left none. */
 bool compute_ct_move_load_notes(struct compute_ct_move_op *move_op, const char *upid);
 
 /* Lists the volumes with the guest's id on the target's local storages. */
-ATL_MUST_CHECK enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op,
-                                                         const char ***ret_volumes, struct atl_error *err);
+enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, const char ***ret_volumes,
+                                          struct atl_error *err);
 
 /* Copies the planned volumes and records their new ids. */
-ATL_MUST_CHECK enum atl_code compute_ct_move_send(struct compute_ct_move_op *move_op, struct atl_error *err);
+enum atl_code compute_ct_move_send(struct compute_ct_move_op *move_op, struct atl_error *err);
 /* Removes the copies from the target. A failure is a warning. */
 void compute_ct_move_clean_target(struct compute_ct_move_op *move_op);
 

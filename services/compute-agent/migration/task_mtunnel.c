@@ -144,7 +144,7 @@ static enum atl_code run_tunnel(const struct compute_guest_task *guest, const At
     ATL_TRY(compute_guest_read_file(&tunnel.guest, err));
     ATL_TRY(compute_guest_check_reserved(
         &tunnel.guest, compute_cleanup_is_reservation(&tunnel.guest.file, reserved) ? "create" : NULL, err));
-    (void)!serve_source(&tunnel, &end); /* it always ends with a cause */
+    (void)serve_source(&tunnel, &end); /* it always ends with a cause */
     (void)unlink(spec->path);
     compute_mtunnel_import_close(&tunnel);
     if (tunnel.control >= 0)

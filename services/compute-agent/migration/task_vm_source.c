@@ -682,7 +682,7 @@ static void report_failure(struct compute_move_source *source, const struct atl_
     if (source->link.stream == NULL || cause == NULL)
         return;
     pb_qemu_migration_message_copy_error(&message, &source->worker.arena, cause->text);
-    (void)!compute_move_send_message(&source->link, COMPUTE_STEP_REFUSED, &message, NULL);
+    (void)compute_move_send_message(&source->link, COMPUTE_STEP_REFUSED, &message, NULL);
 }
 
 static enum atl_code run_migration(struct compute_move_source *source, struct atl_error *err)

@@ -38,32 +38,29 @@ void compute_move_source_done(struct compute_move_source *source);
  * to source->offer and returns when the guest is paused here and the target has all its data. _hand_over()
  * asks the target to take the guest. _disconnect() makes the target roll back, unless it has taken the guest.
  */
-ATL_MUST_CHECK enum atl_code compute_move_source_lock(struct compute_move_source *source,
-                                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_move_source_send(struct compute_move_source *source,
-                                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_move_source_hand_over(struct compute_move_source *source,
-                                                           struct atl_error *err);
+enum atl_code compute_move_source_lock(struct compute_move_source *source, struct atl_error *err);
+enum atl_code compute_move_source_send(struct compute_move_source *source, struct atl_error *err);
+enum atl_code compute_move_source_hand_over(struct compute_move_source *source, struct atl_error *err);
 void compute_move_source_disconnect(struct compute_move_source *source);
 /* Continues and unlocks a guest that the target will never have. Returns `why`, or ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_move_source_roll_back(struct compute_move_source *source,
-                                                           enum atl_code why, struct atl_error *err);
+enum atl_code compute_move_source_roll_back(struct compute_move_source *source, enum atl_code why,
+                                            struct atl_error *err);
 
 /*
  * Waits for a message of this step. Errors: those of compute_move_receive_message(); ATL_E_STATE the target
  * refused; ATL_E_CANCELLED the task was stopped, unless to_the_end is set.
  */
-ATL_MUST_CHECK enum atl_code compute_move_source_receive_message(
-    struct compute_move_source *source, enum compute_move_step step, bool to_the_end,
-    const Atoll__Qemu__V1__MigrationMessage **ret_message, struct atl_error *err);
+enum atl_code compute_move_source_receive_message(struct compute_move_source *source,
+                                                  enum compute_move_step step, bool to_the_end,
+                                                  const Atoll__Qemu__V1__MigrationMessage **ret_message,
+                                                  struct atl_error *err);
 
 /* Returns the bandwidth limit in bytes per second, or 0 for none. */
 uint64_t compute_move_source_limit(const struct compute_move_source *source);
 
 /* Starts mirroring a volume to the target's QEMU: all of it, or only new writes if the target has a copy. */
-ATL_MUST_CHECK enum atl_code compute_move_start_mirror(struct compute_move_source *source,
-                                                       const struct compute_move_volume *volume,
-                                                       struct atl_error *err);
+enum atl_code compute_move_start_mirror(struct compute_move_source *source,
+                                        const struct compute_move_volume *volume, struct atl_error *err);
 
 /*
  * vm_changes.c handles the writes of a running guest since the target got its copy of a disk, as a replica or
@@ -71,18 +68,14 @@ ATL_MUST_CHECK enum atl_code compute_move_start_mirror(struct compute_move_sourc
  */
 bool compute_move_has_copy(const struct compute_move_volume *volume);
 /* Starts to record the writes to the streamed disks. Call it before the streams begin. */
-ATL_MUST_CHECK enum atl_code compute_move_track_changes(struct compute_move_source *source,
-                                                        struct atl_error *err);
+enum atl_code compute_move_track_changes(struct compute_move_source *source, struct atl_error *err);
 void compute_move_forget_changes(struct compute_move_source *source);
 /* Sends the changes to the target's QEMU, and starts the mirrors of these disks. */
-ATL_MUST_CHECK enum atl_code compute_move_mirror_copies(struct compute_move_source *source,
-                                                        struct atl_error *err);
+enum atl_code compute_move_mirror_copies(struct compute_move_source *source, struct atl_error *err);
 
 /* Sets QEMU's options for the transfer of a running guest. */
-ATL_MUST_CHECK enum atl_code compute_move_source_configure(struct compute_move_source *source,
-                                                           struct atl_error *err);
+enum atl_code compute_move_source_configure(struct compute_move_source *source, struct atl_error *err);
 /* Sends the disks and memory of a running guest. On success the guest is paused here. */
-ATL_MUST_CHECK enum atl_code compute_move_source_transfer(struct compute_move_source *source,
-                                                          struct atl_error *err);
+enum atl_code compute_move_source_transfer(struct compute_move_source *source, struct atl_error *err);
 
 #endif

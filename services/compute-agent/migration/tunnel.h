@@ -16,19 +16,17 @@ struct compute_move_tunnel;
  * Listens at `path`, owned by `user`, and forwards each connection to `channel` of the offer. Closing the
  * tunnel removes the socket. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code compute_move_tunnel_out(const struct atl_stream_offer *offer,
-                                                     const char *channel, const char *path, uid_t user,
-                                                     struct compute_move_tunnel **ret_tunnel,
-                                                     struct atl_error *err);
+enum atl_code compute_move_tunnel_out(const struct atl_stream_offer *offer, const char *channel,
+                                      const char *path, uid_t user, struct compute_move_tunnel **ret_tunnel,
+                                      struct atl_error *err);
 /*
  * Takes ownership of the server and accepts its streams. compute_move_tunnel_control() returns the channel
  * "control"; "ram" and "nbd" are forwarded to DIR/CHANNEL.sock.
  */
 struct compute_move_tunnel *compute_move_tunnel_in(struct atl_stream_server **server, const char *dir);
 /* Waits for the channel "control". Errors: ATL_E_DEADLINE. */
-ATL_MUST_CHECK enum atl_code compute_move_tunnel_control(struct compute_move_tunnel *tunnel, atl_ns deadline,
-                                                         struct atl_stream **ret_stream,
-                                                         struct atl_error *err);
+enum atl_code compute_move_tunnel_control(struct compute_move_tunnel *tunnel, atl_ns deadline,
+                                          struct atl_stream **ret_stream, struct atl_error *err);
 
 /*
  * Waits until QEMU closes its first connection, a signal arrives or the timeout passes. Before QEMU has

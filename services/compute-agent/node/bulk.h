@@ -22,8 +22,8 @@ void compute_node_drain(struct compute_agent *compute, struct atl_request *reque
 void compute_node_serve_cluster_bulk(struct compute_agent *compute);
 
 /* Sorts and groups the items of a start or stop by the `startup` settings in the tree (task_bulk_order.c). */
-ATL_MUST_CHECK enum atl_code compute_node_sort_items(struct atl_task *task, Atoll__Node__V1__AllSpec *spec,
-                                                     struct atl_arena *arena, struct atl_error *err);
+enum atl_code compute_node_sort_items(struct atl_task *task, Atoll__Node__V1__AllSpec *spec,
+                                      struct atl_arena *arena, struct atl_error *err);
 
 constexpr int COMPUTE_NODE_TASKS = 9;
 extern const struct atl_task_type compute_node_tasks[COMPUTE_NODE_TASKS];

@@ -163,7 +163,7 @@ static void get_status(struct node_module *module, struct atl_request *request,
     reply.status = atl_arena_strdup(arena, "online"); /* it answers */
     reply.pveversion = atl_arena_format(arena, "pve-manager/%s/atoll-%s", API_VERSION, atl_version());
     pb_node_get_status_reply_set_uptime(&reply, read_uptime());
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- other methods --- */
@@ -176,7 +176,7 @@ static void get_version(struct node_module *, struct atl_request *request,
     reply.release = atl_arena_strdup(arena, API_RELEASE);
     reply.version = atl_arena_strdup(arena, API_VERSION);
     reply.repoid = atl_arena_format(arena, "atoll-%s", atl_version());
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void get_time(struct node_module *, struct atl_request *request,
@@ -198,7 +198,7 @@ static void get_time(struct node_module *, struct atl_request *request,
     bool known = localtime_r(&now, &local) != NULL;
     pb_node_get_time_reply_set_time(&reply, now);
     pb_node_get_time_reply_set_localtime(&reply, now + (known ? local.tm_gmtoff : 0));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void get_dns(struct node_module *, struct atl_request *request, const Atoll__Node__V1__GetDnsRequest *)
@@ -216,7 +216,7 @@ static void get_dns(struct node_module *, struct atl_request *request, const Ato
             *servers[i] = atl_arena_strdup(arena, resolver.servers[i]);
     if (resolver.search != NULL)
         reply.search = atl_arena_strdup(arena, resolver.search);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void get_subscription(struct node_module *module, struct atl_request *request,
@@ -234,7 +234,7 @@ static void get_subscription(struct node_module *module, struct atl_request *req
     reply.message = atl_arena_strdup(arena, "There is no subscription key; a subscription is not needed");
     reply.serverid = atl_arena_strndup(arena, digest, 32);
     pb_node_get_subscription_reply_set_sockets(&reply, cpu.sockets);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* SHA-256 of the certificate that the node's gateway shows, as AA:BB:...; NULL: there is none yet. */
@@ -296,7 +296,7 @@ ATL_HANDLERS(node_v1_Nodes, struct node_module, .GetStatus = get_status, .GetVer
 /* The bus has checked the permission. The gateway makes the calls. */
 static void admit_batch(void *, struct atl_request *request, const Atoll__Node__V1__ExecuteRequest *)
 {
-    atl_request_reply(request, &pb_node_execute_reply_new(atl_request_arena(request))->base);
+    (void)atl_request_reply(request, &pb_node_execute_reply_new(atl_request_arena(request))->base);
 }
 
 ATL_HANDLERS(node_v1_NodeBatch, void, .Execute = admit_batch);

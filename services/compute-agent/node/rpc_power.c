@@ -23,7 +23,7 @@ static void on_systemctl_ended(const struct atl_process_end *end, void *user)
     struct atl_request *request = user;
     if (end->exit_status == 0) {
         const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-        atl_request_reply(request, &reply.base);
+        (void)atl_request_reply(request, &reply.base);
         return;
     }
     struct atl_error error = {0};

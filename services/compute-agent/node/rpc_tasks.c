@@ -127,7 +127,7 @@ static void handle_list(struct compute_agent *compute, struct atl_request *reque
         atl_request_explain(request, infos[i].exit, infos[i].coding);
     }
     pb_task_list_reply_set_total(&reply, (int64_t)total);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_status(struct atl_request *request, struct atl_task_info *info)
@@ -153,7 +153,7 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
         pb_task_get_status_reply_set_progress(&reply, info->progress);
         reply.progress_text = info->progress_text;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static bool read_task_or_fail(const struct compute_agent *compute, struct atl_request *request,

@@ -42,10 +42,9 @@ struct compute_clone {
     bool may_exist; /* even after an error, the new file may have been written */
 };
 
-ATL_MUST_CHECK enum atl_code compute_clone_run(struct compute_clone *clone, struct atl_error *err);
+enum atl_code compute_clone_run(struct compute_clone *clone, struct atl_error *err);
 /* Errors: ATL_E_STATE the target node does not share the storage of the clone's volume. */
-ATL_MUST_CHECK enum atl_code compute_clone_check_shared(struct compute_clone *clone,
-                                                        const struct compute_clone_volume *volume,
-                                                        struct atl_error *err);
+enum atl_code compute_clone_check_shared(struct compute_clone *clone,
+                                         const struct compute_clone_volume *volume, struct atl_error *err);
 
 #endif

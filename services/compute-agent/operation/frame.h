@@ -70,21 +70,20 @@ struct compute_op {
     struct atl_error failure; /* settle sets it to unlock the guest and still fail the task */
 };
 
-ATL_MUST_CHECK enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err);
+enum atl_code compute_op_run(struct compute_op *op, struct atl_error *err);
 /* The first step of compute_op_run(). In a preview, it takes no lock and writes nothing. */
-ATL_MUST_CHECK enum atl_code compute_op_check(struct compute_op *op, struct atl_error *err);
+enum atl_code compute_op_check(struct compute_op *op, struct atl_error *err);
 /* All other steps of compute_op_run(). */
-ATL_MUST_CHECK enum atl_code compute_op_run_checked(struct compute_op *op, struct atl_error *err);
+enum atl_code compute_op_run_checked(struct compute_op *op, struct atl_error *err);
 /* Settles an operation whose work has failed with this code, and returns the code. */
-ATL_MUST_CHECK enum atl_code compute_op_undo(struct compute_op *op, enum atl_code code);
+enum atl_code compute_op_undo(struct compute_op *op, enum atl_code code);
 /* The last step of compute_op_run(), and all of a repair. It waits for a service that is restarting. */
-ATL_MUST_CHECK enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err);
+enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err);
 
 /* Completes or undoes the operation of the guest's journal. Errors: ATL_E_STATE the table lacks the
  * operation. */
-ATL_MUST_CHECK enum atl_code compute_op_repair(struct compute_op *op,
-                                               const Atoll__Guest__V1__Journal *journal,
-                                               struct atl_error *err);
+enum atl_code compute_op_repair(struct compute_op *op, const Atoll__Guest__V1__Journal *journal,
+                                struct atl_error *err);
 /* Returns a journal that names the task, and this operation with the kind of the guest. It lives in the
  * guest's arena. */
 Atoll__Guest__V1__Journal *compute_op_new_journal(const struct compute_guest_task *guest,

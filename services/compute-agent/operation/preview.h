@@ -17,9 +17,7 @@ struct compute_op_preview {
     const char *keeps_current_as; /* may be NULL */
 };
 
-ATL_MUST_CHECK enum atl_code compute_op_preview_deletion(const struct compute_op_preview *view,
-                                                         struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_op_preview_rollback(const struct compute_op_preview *view,
-                                                         struct atl_error *err);
+enum atl_code compute_op_preview_deletion(const struct compute_op_preview *view, struct atl_error *err);
+enum atl_code compute_op_preview_rollback(const struct compute_op_preview *view, struct atl_error *err);
 
 #endif

@@ -25,9 +25,9 @@ struct compute_resize {
     uint64_t size_bytes;
 };
 
-ATL_MUST_CHECK enum atl_code compute_resize_run(struct compute_resize *resize, struct atl_error *err);
+enum atl_code compute_resize_run(struct compute_resize *resize, struct atl_error *err);
 /* The repair. size_bytes is from the record. */
-ATL_MUST_CHECK enum atl_code compute_resize_complete(struct compute_resize *resize, uint64_t size_bytes,
-                                                     struct atl_error *err);
+enum atl_code compute_resize_complete(struct compute_resize *resize, uint64_t size_bytes,
+                                      struct atl_error *err);
 
 #endif

@@ -14,12 +14,10 @@
 extern const struct compute_operation compute_keep_state_operation;
 
 /* Says which volumes of the rollback to op->snapname the bin would keep. Changes nothing. */
-ATL_MUST_CHECK enum atl_code compute_op_foresee_rollback(struct compute_op *op, bool is_for_good,
-                                                         struct compute_bin_verdict *ret_verdict,
-                                                         struct atl_error *err);
+enum atl_code compute_op_foresee_rollback(struct compute_op *op, bool is_for_good,
+                                          struct compute_bin_verdict *ret_verdict, struct atl_error *err);
 
 /* Runs an operation that has been set up as compute_rollback_operation. */
-ATL_MUST_CHECK enum atl_code compute_op_roll_back(struct compute_op *op, bool is_for_good,
-                                                  struct atl_error *err);
+enum atl_code compute_op_roll_back(struct compute_op *op, bool is_for_good, struct atl_error *err);
 
 #endif

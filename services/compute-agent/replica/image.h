@@ -21,11 +21,11 @@ struct compute_replica_image {
 void compute_replica_image_init(struct compute_replica_image *image, int fd, uint64_t size_bytes);
 void compute_replica_image_done(struct compute_replica_image *image);
 /* Sets or replaces the cluster at this offset of the disk. bytes NULL: zeros. */
-ATL_MUST_CHECK bool compute_replica_image_put(struct compute_replica_image *image, uint64_t offset,
-                                              const uint8_t *bytes);
-ATL_MUST_CHECK bool compute_replica_image_finish(struct compute_replica_image *image);
+[[nodiscard]] bool compute_replica_image_put(struct compute_replica_image *image, uint64_t offset,
+                                             const uint8_t *bytes);
+[[nodiscard]] bool compute_replica_image_finish(struct compute_replica_image *image);
 
 /* Writes an image without data. Unlike qemu-img, it does not truncate a file that stands for a device. */
-ATL_MUST_CHECK bool compute_replica_image_write_empty(int fd, uint64_t size_bytes);
+[[nodiscard]] bool compute_replica_image_write_empty(int fd, uint64_t size_bytes);
 
 #endif

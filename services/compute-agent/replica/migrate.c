@@ -219,6 +219,6 @@ void compute_replica_finish_move(struct compute_move_source *source)
         return;
     /* libvirt gives the images back to their owner. A tool that starts before that would lose its access. */
     enum compute_state state = COMPUTE_STOPPED;
-    (void)!compute_move_wait_for_exit(worker, released_within, &state, NULL);
+    (void)compute_move_wait_for_exit(worker, released_within, &state, NULL);
     compute_replica_leave(&worker->guest, worker->spec->move->peer, &moved);
 }

@@ -26,13 +26,11 @@ enum compute_replica_lock {
 char *compute_replica_lock_path(const char *run_dir, uint32_t vmid, enum compute_replica_lock lock,
                                 struct atl_arena *arena);
 /* Waits up to `wait`. Closing *ret_fd releases the lock. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code compute_replica_lock(struct compute_guest_task *guest,
-                                                  enum compute_replica_lock lock, atl_ns wait, int *ret_fd,
-                                                  struct atl_error *err);
+enum atl_code compute_replica_lock(struct compute_guest_task *guest, enum compute_replica_lock lock,
+                                   atl_ns wait, int *ret_fd, struct atl_error *err);
 /* Stops the holder of the lock, unless it ends within `patience`. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code compute_replica_evict(struct compute_guest_task *guest,
-                                                   enum compute_replica_lock lock, atl_ns patience,
-                                                   struct atl_error *err);
+enum atl_code compute_replica_evict(struct compute_guest_task *guest, enum compute_replica_lock lock,
+                                    atl_ns patience, struct atl_error *err);
 
 /* The file of the capture lock holds one of these, for the clean-up after a killed worker. */
 enum compute_replica_phase {
@@ -42,8 +40,7 @@ enum compute_replica_phase {
     COMPUTE_REPLICA_FROZEN = 'f', /* the container's processes are frozen too */
 };
 enum compute_replica_phase compute_replica_read_phase(int lock);
-ATL_MUST_CHECK enum atl_code compute_replica_write_phase(int lock, enum compute_replica_phase phase,
-                                                         struct atl_error *err);
+enum atl_code compute_replica_write_phase(int lock, enum compute_replica_phase phase, struct atl_error *err);
 /* True if a capture has begun and not ended. The agent may call it. */
 bool compute_replica_is_capturing(const char *run_dir, uint32_t vmid);
 
@@ -57,16 +54,14 @@ struct compute_replica_record {
         *guest_revision; /* a write needs this revision of the guest's file; NULL: any */
 };
 
-ATL_MUST_CHECK enum atl_code compute_replica_read_record(struct compute_guest_task *guest,
-                                                         struct compute_replica_record *ret_record,
-                                                         struct atl_error *err);
+enum atl_code compute_replica_read_record(struct compute_guest_task *guest,
+                                          struct compute_replica_record *ret_record, struct atl_error *err);
 /*
  * Writes the record, or deletes an empty one. Errors: ATL_E_CONFLICT the record has changed, or the guest is
  * not on the node that the record names as its owner.
  */
-ATL_MUST_CHECK enum atl_code compute_replica_write_record(struct compute_guest_task *guest,
-                                                          struct compute_replica_record *record,
-                                                          struct atl_error *err);
+enum atl_code compute_replica_write_record(struct compute_guest_task *guest,
+                                           struct compute_replica_record *record, struct atl_error *err);
 
 /* --- volumes.c: calls to the storage-agents. node NULL is this node. --- */
 
@@ -76,26 +71,22 @@ struct compute_replica_settling {
     const char *role;
     char *bitmap;
 };
-ATL_MUST_CHECK enum atl_code compute_replica_settle(struct compute_guest_task *guest,
-                                                    const Atoll__Replication__V1__ReplicaDisk *disk,
-                                                    const struct compute_replica_settling *how,
-                                                    struct atl_error *err);
+enum atl_code compute_replica_settle(struct compute_guest_task *guest,
+                                     const Atoll__Replication__V1__ReplicaDisk *disk,
+                                     const struct compute_replica_settling *how, struct atl_error *err);
 /* Removes the guest's replicas on the node, except the volumes of `kept` (may be NULL). */
-ATL_MUST_CHECK enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
-                                                  const Atoll__Replication__V1__Replica *kept,
-                                                  struct atl_error *err);
+enum atl_code compute_replica_drop(struct compute_guest_task *guest, const char *node,
+                                   const Atoll__Replication__V1__Replica *kept, struct atl_error *err);
 /* Checks that the node's storage-agent answers. */
-ATL_MUST_CHECK enum atl_code compute_replica_ping(struct compute_guest_task *guest, const char *node,
-                                                  struct atl_error *err);
+enum atl_code compute_replica_ping(struct compute_guest_task *guest, const char *node, struct atl_error *err);
 /* Errors: ATL_E_STATE a linked clone on the node depends on that node's volume. */
-ATL_MUST_CHECK enum atl_code compute_replica_check_no_clones(struct compute_guest_task *guest,
-                                                             const char *node, const char *volid,
-                                                             struct atl_error *err);
+enum atl_code compute_replica_check_no_clones(struct compute_guest_task *guest, const char *node,
+                                              const char *volid, struct atl_error *err);
 void compute_replica_unstage(struct compute_guest_task *guest, char *volid);
 /* Like Volumes.Path, with the snapshots and generations of a volume that has streams. */
-ATL_MUST_CHECK enum atl_code compute_replica_describe(struct compute_guest_task *guest, const char *volid,
-                                                      const Atoll__Storage__V1__VolumeInfo **ret_info,
-                                                      struct atl_error *err);
+enum atl_code compute_replica_describe(struct compute_guest_task *guest, const char *volid,
+                                       const Atoll__Storage__V1__VolumeInfo **ret_info,
+                                       struct atl_error *err);
 
 /* --- a run --- */
 
@@ -122,31 +113,26 @@ struct compute_replica_sync {
 };
 
 /* sync.c: brings the replica on the target up to date. The caller holds the run lock. */
-ATL_MUST_CHECK enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl_error *err);
+enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl_error *err);
 /* sync.c: locks the guest, and fills sync->disks. */
-ATL_MUST_CHECK enum atl_code compute_replica_lock_disks(struct compute_replica_sync *sync,
-                                                        struct atl_error *err);
+enum atl_code compute_replica_lock_disks(struct compute_replica_sync *sync, struct atl_error *err);
 /* sync.c: for each turn of a long copy. Errors: ATL_E_CANCELLED; ATL_E_LIMIT a thin pool is nearly full. */
-ATL_MUST_CHECK enum atl_code compute_replica_check_copy(struct compute_replica_sync *sync,
-                                                        struct atl_error *err);
+enum atl_code compute_replica_check_copy(struct compute_replica_sync *sync, struct atl_error *err);
 /* device.c: converts the errno of a write to the staged image. */
-ATL_MUST_CHECK enum atl_code compute_replica_fail_staging(const struct compute_replica_disk *disk,
-                                                          struct atl_error *err);
+enum atl_code compute_replica_fail_staging(const struct compute_replica_disk *disk, struct atl_error *err);
 /* sync.c: sets and logs disk->method. */
 void compute_replica_choose_method(const struct compute_replica_sync *sync,
                                    struct compute_replica_disk *disk);
 /* sync.c: returns a text that changes with each write to the file, or NULL. */
 char *compute_replica_stamp(const struct compute_guest_task *guest, const char *path);
 /* volumes.c */
-ATL_MUST_CHECK enum atl_code compute_replica_stage(struct compute_replica_sync *sync,
-                                                   struct compute_replica_disk *disk, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_replica_send(struct compute_replica_sync *sync,
-                                                  const struct compute_replica_disk *disk,
-                                                  struct atl_error *err);
+enum atl_code compute_replica_stage(struct compute_replica_sync *sync, struct compute_replica_disk *disk,
+                                    struct atl_error *err);
+enum atl_code compute_replica_send(struct compute_replica_sync *sync, const struct compute_replica_disk *disk,
+                                   struct atl_error *err);
 
 /* volumes.c: takes the snapshots of the disks that have streams, and chooses their methods. */
-ATL_MUST_CHECK enum atl_code compute_replica_snapshot_disks(struct compute_replica_sync *sync,
-                                                            struct atl_error *err);
+enum atl_code compute_replica_snapshot_disks(struct compute_replica_sync *sync, struct atl_error *err);
 /* volumes.c: removes those snapshots, except the generations that the record names now. */
 void compute_replica_prune_snapshots(struct compute_replica_sync *sync);
 /* True if the run takes the snapshot of a disk, and that must show the same instant as other disks. */
@@ -160,39 +146,32 @@ struct compute_replica_server {
 };
 
 /* Creates an empty image on disk->scratch, and sets disk->image and disk->held_fd. */
-ATL_MUST_CHECK enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
-                                                          struct compute_replica_disk *disk,
-                                                          struct atl_error *err);
+enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
+                                           struct compute_replica_disk *disk, struct atl_error *err);
 /* Flushes and checks the complete image, and returns its length. */
-ATL_MUST_CHECK enum atl_code compute_replica_measure_image(const struct compute_replica_disk *disk,
-                                                           uint64_t *ret_bytes, struct atl_error *err);
+enum atl_code compute_replica_measure_image(const struct compute_replica_disk *disk, uint64_t *ret_bytes,
+                                            struct atl_error *err);
 /* Serves the image over NBD until the returned socket and its copies are closed. */
-ATL_MUST_CHECK enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const char *image,
-                                                          struct compute_replica_server *server, int *ret_fd,
-                                                          struct atl_error *err);
+enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const char *image,
+                                           struct compute_replica_server *server, int *ret_fd,
+                                           struct atl_error *err);
 /* Also accepts a zeroed struct. */
-ATL_MUST_CHECK enum atl_code compute_replica_wait_server(struct compute_vm_task *worker,
-                                                         struct compute_replica_server *server,
-                                                         struct atl_error *err);
+enum atl_code compute_replica_wait_server(struct compute_vm_task *worker,
+                                          struct compute_replica_server *server, struct atl_error *err);
 
 /* --- the capture --- */
 
 /* capture.c: stages all disks as of one instant. Releases the guest's tree lock once the copy has begun. */
-ATL_MUST_CHECK enum atl_code compute_replica_capture(struct compute_replica_sync *sync,
-                                                     struct atl_error *err);
+enum atl_code compute_replica_capture(struct compute_replica_sync *sync, struct atl_error *err);
 /* capture.c: removes the bitmaps that sync->record does not need. */
-ATL_MUST_CHECK enum atl_code compute_replica_prune_bitmaps(struct compute_replica_sync *sync,
-                                                           struct atl_error *err);
+enum atl_code compute_replica_prune_bitmaps(struct compute_replica_sync *sync, struct atl_error *err);
 /* capture.c: ends the capture of a killed worker, and resumes the guest. */
-ATL_MUST_CHECK enum atl_code compute_replica_clean_capture(struct compute_vm_task *worker,
-                                                           struct atl_error *err);
+enum atl_code compute_replica_clean_capture(struct compute_vm_task *worker, struct atl_error *err);
 
 /* ct_capture.c: the same for a container. _lock_ct() takes its lock, and reads and checks its file. */
-ATL_MUST_CHECK enum atl_code compute_replica_lock_ct(struct compute_ct_task *ct, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_replica_capture_ct(struct compute_replica_sync *sync,
-                                                        struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_replica_clean_ct_capture(struct compute_replica_sync *sync,
-                                                              struct atl_error *err);
+enum atl_code compute_replica_lock_ct(struct compute_ct_task *ct, struct atl_error *err);
+enum atl_code compute_replica_capture_ct(struct compute_replica_sync *sync, struct atl_error *err);
+enum atl_code compute_replica_clean_ct_capture(struct compute_replica_sync *sync, struct atl_error *err);
 
 /* --- compare.c: stages the blocks of a raw volume that differ from the replica. Call these in order. --- */
 
@@ -209,24 +188,24 @@ struct compute_replica_comparison {
 void compute_replica_comparison_init(struct compute_replica_comparison *comparison,
                                      struct compute_replica_sync *sync, struct compute_replica_disk *disk);
 /* Opens the image of compute_replica_stage(). */
-ATL_MUST_CHECK enum atl_code compute_replica_comparison_begin(struct compute_replica_comparison *comparison,
-                                                              struct atl_error *err);
+enum atl_code compute_replica_comparison_begin(struct compute_replica_comparison *comparison,
+                                               struct atl_error *err);
 /* Reads the volume from fd, which may change meanwhile. A later pass corrects the earlier ones. */
-ATL_MUST_CHECK enum atl_code compute_replica_comparison_pass(struct compute_replica_comparison *comparison,
-                                                             int fd, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_replica_comparison_finish(struct compute_replica_comparison *comparison,
-                                                               struct atl_error *err);
+enum atl_code compute_replica_comparison_pass(struct compute_replica_comparison *comparison, int fd,
+                                              struct atl_error *err);
+enum atl_code compute_replica_comparison_finish(struct compute_replica_comparison *comparison,
+                                                struct atl_error *err);
 /* Also accepts a zeroed struct. */
 void compute_replica_comparison_done(struct compute_replica_comparison *comparison);
 /* direct: bypass the page cache, which a writer with O_DIRECT can leave outdated. */
-ATL_MUST_CHECK enum atl_code compute_replica_open_volume(const struct compute_replica_disk *disk, bool direct,
-                                                         int *ret_fd, struct atl_error *err);
+enum atl_code compute_replica_open_volume(const struct compute_replica_disk *disk, bool direct, int *ret_fd,
+                                          struct atl_error *err);
 
 /* --- migrate.c: for both kinds of guests --- */
 
 /* Deletes the replica on the target of a migration that cannot use it. */
-ATL_MUST_CHECK enum atl_code compute_replica_discard(struct compute_guest_task *guest, const char *target,
-                                                     struct atl_error *err);
+enum atl_code compute_replica_discard(struct compute_guest_task *guest, const char *target,
+                                      struct atl_error *err);
 /* After the handover: makes this node's volumes with the ids and generations of `moved` the replica. */
 void compute_replica_leave(struct compute_guest_task *guest, const char *target,
                            const Atoll__Replication__V1__Replica *moved);

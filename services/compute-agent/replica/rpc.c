@@ -111,7 +111,7 @@ static void reply_status(struct replicas *replicas, struct atl_request *request,
     pb_replication_run_status_set_postponed(&reply, info.reason == ATL_REASON_POSTPONED);
     pb_replication_run_status_set_removes(&reply, was_removal(dir, arena));
     add_log(&reply, dir, arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code handle_start(struct replicas *replicas, struct atl_request *request,

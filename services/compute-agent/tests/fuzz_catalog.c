@@ -16,11 +16,11 @@ static void use_catalog(enum compute_catalog_kind kind, const char *text, struct
         (void)compute_catalog_places(&catalog, &catalog.entries[i], "n1", &count);
     pb_qemu_cpu_set_cputype(&own, "custom-a");
     pb_qemu_cpu_set_flags(&own, "-aes");
-    (void)!compute_cpu_resolve(&catalog, &own, &cpu, NULL);
+    (void)compute_cpu_resolve(&catalog, &own, &cpu, NULL);
     compute_catalog_write(&catalog, &out);
     atl_assert(compute_catalog_read(kind, out.data, arena).count <= catalog.count);
     const struct atl_param params[] = {{"id", "a"}, {"cputype", "a"}, {"map", text}};
-    (void)!compute_catalog_change(&catalog, ATL_PUT, params, ATL_COUNT(params), NULL);
+    (void)compute_catalog_change(&catalog, ATL_PUT, params, ATL_COUNT(params), NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -21,9 +21,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct compute_ct_doc doc;
     size_t count = 0;
     (void)compute_ct_command_split(text, &arena, &count);
-    (void)!compute_ct_image_find("amd64", read_member, text, &arena, &image, NULL);
+    (void)compute_ct_image_find("amd64", read_member, text, &arena, &image, NULL);
     const char *settings = compute_ct_image_settings(text, "app:x:7:8::/:\n", text, &arena, NULL);
     compute_ct_doc_new(NULL, &arena, &doc);
-    (void)!compute_ct_image_apply(&doc, settings != NULL ? settings : text, NULL);
+    (void)compute_ct_image_apply(&doc, settings != NULL ? settings : text, NULL);
     return 0;
 }

@@ -5,9 +5,7 @@
 #include "core/vm/domxml.h"
 
 /* For a task. Errors: ATL_E_STATE the VM needs KVM, and the node has lost it. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_kvm(const char *state_dir,
-                                                  const Atoll__Qemu__V1__Config *config,
-                                                  const struct compute_machine *machine,
-                                                  struct atl_error *err);
+enum atl_code compute_vm_check_kvm(const char *state_dir, const Atoll__Qemu__V1__Config *config,
+                                   const struct compute_machine *machine, struct atl_error *err);
 
 #endif

@@ -13,9 +13,8 @@ struct compute_bitmap_copy {
     bool persistent;
 };
 /* If it fails, no empty bitmap remains. */
-ATL_MUST_CHECK enum atl_code compute_vm_copy_bitmap(struct compute_vm_task *worker,
-                                                    const struct compute_bitmap_copy *copy,
-                                                    struct atl_error *err);
+enum atl_code compute_vm_copy_bitmap(struct compute_vm_task *worker, const struct compute_bitmap_copy *copy,
+                                     struct atl_error *err);
 enum atl_code compute_vm_remove_bitmap(struct compute_vm_task *worker, const char *node, const char *name,
                                        struct atl_error *err);
 

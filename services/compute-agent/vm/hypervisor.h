@@ -43,8 +43,8 @@ struct compute_job {
 };
 
 /* Takes ownership of the job. Errors: ATL_E_UNAVAILABLE the queue is full; the caller keeps the job. */
-ATL_MUST_CHECK enum atl_code compute_hypervisor_call(struct compute_hypervisor *hypervisor,
-                                                     struct compute_job *job, struct atl_error *err);
+enum atl_code compute_hypervisor_call(struct compute_hypervisor *hypervisor, struct compute_job *job,
+                                      struct atl_error *err);
 
 /* Records that a call which needs no guest is overdue. The next sample or successful job ends the silence. */
 void compute_hypervisor_note_silence(struct compute_hypervisor *hypervisor);

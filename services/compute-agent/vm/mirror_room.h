@@ -9,12 +9,11 @@
  * checks that the whole disk fits beside the worker's other mirrors, without the space of the bin. Errors:
  * ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_claim_mirror_room(struct compute_vm_task *worker, const char *storage,
-                                                          uint64_t size_bytes, struct atl_error *err);
+enum atl_code compute_vm_claim_mirror_room(struct compute_vm_task *worker, const char *storage,
+                                           uint64_t size_bytes, struct atl_error *err);
 /* Fails before such a pool is full, because others may write to it too. It asks once a second. Errors:
  * ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code compute_vm_watch_mirror_room(struct compute_vm_task *worker,
-                                                          struct atl_error *err);
+enum atl_code compute_vm_watch_mirror_room(struct compute_vm_task *worker, struct atl_error *err);
 
 /* Chooses the remedy for a new volume that is prepared. drive may be NULL. */
 enum compute_mirror_remedy compute_vm_mirror_remedy(const Atoll__Qemu__V1__Drive *drive,

@@ -22,27 +22,25 @@ bool compute_processor_is_readable(const struct compute_driver *driver,
 struct compute_processor_domain compute_processor_domain_of(struct compute_vm_task *worker);
 
 /* Reads the processor that the guest sees. */
-ATL_MUST_CHECK enum atl_code compute_processor_read(const struct compute_processor_domain *domain,
-                                                    Atoll__Qemu__V1__Processor **ret_guest,
-                                                    struct atl_error *err);
+enum atl_code compute_processor_read(const struct compute_processor_domain *domain,
+                                     Atoll__Qemu__V1__Processor **ret_guest, struct atl_error *err);
 /* Reads only `unavailable`, which is quicker. */
-ATL_MUST_CHECK enum atl_code compute_processor_read_unavailable(const struct compute_processor_domain *domain,
-                                                                Atoll__Qemu__V1__Processor *processor,
-                                                                struct atl_error *err);
+enum atl_code compute_processor_read_unavailable(const struct compute_processor_domain *domain,
+                                                 Atoll__Qemu__V1__Processor *processor,
+                                                 struct atl_error *err);
 /*
  * Compares a QEMU that is to continue the guest with the processor that the guest has had. *ret_loss: as from
  * compute_processor_find_loss().
  */
-ATL_MUST_CHECK enum atl_code compute_processor_compare(const struct compute_processor_domain *domain,
-                                                       const Atoll__Qemu__V1__Processor *guest,
-                                                       const char **ret_loss, struct atl_error *err);
+enum atl_code compute_processor_compare(const struct compute_processor_domain *domain,
+                                        const Atoll__Qemu__V1__Processor *guest, const char **ret_loss,
+                                        struct atl_error *err);
 /*
  * Starts a QEMU without a guest, and reads how much of the guest's processor this node provides. accel: the
  * node's. Further errors: those of atl_process_run().
  */
-ATL_MUST_CHECK enum atl_code compute_processor_probe(const Atoll__Qemu__V1__Processor *guest,
-                                                     const char *accel, struct atl_arena *arena,
-                                                     Atoll__Qemu__V1__Processor **ret_offer,
-                                                     struct atl_error *err);
+enum atl_code compute_processor_probe(const Atoll__Qemu__V1__Processor *guest, const char *accel,
+                                      struct atl_arena *arena, Atoll__Qemu__V1__Processor **ret_offer,
+                                      struct atl_error *err);
 
 #endif

@@ -42,6 +42,6 @@ const char *compute_read_qemu_version(const char *run_dir, struct atl_arena *are
     const char *text = atl_arena_format(arena, "%s%s", stamp, version);
     const struct atl_fs_replace_options options = {.temporary =
                                                        atl_arena_format(arena, "%s.%d", path, getpid())};
-    (void)!atl_fs_replace(path, text, strlen(text), &options, NULL); /* without it, the next task asks QEMU */
+    (void)atl_fs_replace(path, text, strlen(text), &options, NULL); /* without it, the next task asks QEMU */
     return version;
 }

@@ -251,7 +251,7 @@ enum atl_code compute_qmp_cancel_migration(struct compute_vm_task *worker, struc
     if (mirroring)
         atl_task_warn(worker->task, "a mirror job has not ended after its cancellation");
     compute_vm_remove_bitmap_copies(worker);
-    (void)!compute_qmp_set_capability(worker, "dirty-bitmaps", false, NULL); /* it has nothing left to send */
+    (void)compute_qmp_set_capability(worker, "dirty-bitmaps", false, NULL); /* it has nothing left to send */
     return code;
 }
 

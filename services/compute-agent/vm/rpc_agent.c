@@ -63,7 +63,7 @@ static void reply_result(struct atl_request *request, const struct compute_query
     auto reply = pb_qemu_agent_reply();
     pb_qemu_agent_reply_set_result(&reply,
                                    json_object_to_json_string_ext(query->result, JSON_C_TO_STRING_PLAIN));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Serves all methods without arguments. The method's path names the command. */
@@ -128,7 +128,7 @@ static void reply_exec(struct atl_request *request, const struct compute_query *
 {
     auto reply = pb_qemu_agent_exec_reply();
     reply.has_pid = get_number(query->result, "pid", &reply.pid);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_vm_agent_exec(struct compute_vm_module *qemu, struct atl_request *request,
@@ -174,7 +174,7 @@ static void send_exec_status(struct atl_request *request, struct json_object *va
     reply.out_truncated = get_boolean(value, "out-truncated");
     reply.has_err_truncated = reply.err_data != NULL;
     reply.err_truncated = get_boolean(value, "err-truncated");
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_exec_status(struct atl_request *request, const struct compute_query *query)
@@ -217,7 +217,7 @@ static void reply_monitor(struct atl_request *request, const struct compute_quer
 {
     auto reply = pb_qemu_monitor_reply();
     reply.value = query->data.data;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* `code: true`: "info" and "help" are read-only. Other commands can access the files of the host. */

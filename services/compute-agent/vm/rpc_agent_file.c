@@ -76,7 +76,7 @@ static void reply_read(struct atl_request *request, const struct compute_query *
                         : atl_base64_encode(query->data.data, query->data.length, atl_request_arena(request));
     reply.has_truncated = reply.truncated = query->truncated;
     pb_qemu_agent_file_read_reply_set_bytes_read(&reply, (int64_t)query->data.length);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_vm_agent_file_read(struct compute_vm_module *qemu, struct atl_request *request,
@@ -107,7 +107,7 @@ static enum atl_code run_write(struct compute_query *query, struct atl_error *er
 static void reply_write(struct atl_request *request, const struct compute_query *)
 {
     const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_vm_agent_file_write(struct compute_vm_module *qemu, struct atl_request *request,

@@ -75,7 +75,7 @@ static void answer_pending(struct atl_request *request, const ProtobufCMessage *
     for (size_t i = 0; i < count; i++)
         if (!compute_setting_given(now, settings[i].name))
             add_setting(&reply, settings[i].name, settings[i].value, NULL, arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void list_pending(struct compute_vm_module *qemu, struct atl_request *request,
@@ -119,7 +119,7 @@ static void dump(struct compute_vm_module *qemu, struct atl_request *request,
     for (size_t role = 0; role < COMPUTE_CLOUDINIT_FILES; role++)
         if (drive.parts[role] != NULL && strcmp(roles[role], in->type) == 0)
             pb_qemu_cloudinit_dump_reply_set_value(&reply, drive.parts[role]);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(qemu_v1_Cloudinit, struct compute_vm_module, .CloudinitPending = list_pending,

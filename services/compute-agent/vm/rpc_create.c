@@ -227,7 +227,7 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
                                           NULL, err));
     ATL_TRY(compute_vm_check_settings(create_op->qemu, create_op->request, create_op->in->vmid,
                                       create_op->config, err));
-    (void)!compute_config_check(create_op->config, create_op->errors); /* errors are counted below */
+    (void)compute_config_check(create_op->config, create_op->errors); /* errors are counted below */
     compute_request_check(create_op->config, NULL, create_op->in->vmid, create_op->errors);
     if (create_op->is_launch)
         check_bridges(create_op);

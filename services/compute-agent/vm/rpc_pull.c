@@ -22,7 +22,7 @@ static void on_started(const struct atl_reply *reply, void *user)
 {
     const struct pull_op *op = user;
     if (reply->code == ATL_OK)
-        atl_request_reply(op->request, reply->output);
+        (void)atl_request_reply(op->request, reply->output);
     else
         atl_request_fail(op->request, &reply->error, NULL);
 }

@@ -155,7 +155,7 @@ static void answer_list(struct atl_request *request, const ProtobufCMessage *inp
         row->owner = owner.name;
         row->desktop_user = owner.user;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_vm_list(struct compute_vm_module *qemu, struct atl_request *request,
@@ -250,7 +250,7 @@ static void answer_get_status(struct atl_request *request, const ProtobufCMessag
     status_counters(&view, &reply);
     if (view.state != COMPUTE_STOPPED)
         status_running(view.sample, config, arena, &reply);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void compute_vm_get_status(struct compute_vm_module *qemu, struct atl_request *request,

@@ -274,7 +274,7 @@ static void update_end(struct update *update, const struct atl_error *error, con
         atl_request_fail(update->request, error, errors);
     } else {
         auto reply = pb_task_nothing();
-        atl_request_reply(update->request, &reply.base);
+        (void)atl_request_reply(update->request, &reply.base);
     }
 }
 

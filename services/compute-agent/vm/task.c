@@ -92,7 +92,7 @@ enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker, struct 
     if (worker->spec->upid != NULL)
         return ATL_OK;
     /* A change must also work when the node's disk is full. */
-    (void)!atl_task_write_note(worker->task, "owner", worker->guest.lock.owner, NULL);
+    (void)atl_task_write_note(worker->task, "owner", worker->guest.lock.owner, NULL);
     atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
     return atl_digest_check(digest, worker->spec->digest, err);
 }

@@ -43,23 +43,23 @@ struct compute_vm_task {
 
 #define COMPUTE_VM_TASK_AT_EXIT ATL_CLEANUP(compute_vm_task_done)
 /* Parses the spec and connects to the bus and the hypervisor. */
-ATL_MUST_CHECK enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task,
-                                                  struct atl_error *err);
+enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task,
+                                   struct atl_error *err);
 /* The two halves of it, for a task that may not need the hypervisor. A second connect does nothing. */
-ATL_MUST_CHECK enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker,
-                                                          struct atl_task *task, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_task_connect(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker, struct atl_task *task,
+                                           struct atl_error *err);
+enum atl_code compute_vm_task_connect(struct compute_vm_task *worker, struct atl_error *err);
 void compute_vm_task_done(struct compute_vm_task *worker);
 
 /*
  * Acquires the guest's tree lock (waits up to 10 s) and reads its configuration.
  * Errors: ATL_E_CONFLICT the tree lock is held; ATL_E_ABSENT no such guest; ATL_E_STATE "VM is locked".
  */
-ATL_MUST_CHECK enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_lock_guest(struct compute_vm_task *worker, struct atl_error *err);
 
-ATL_MUST_CHECK enum atl_code compute_vm_read_config(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_read_config(struct compute_vm_task *worker, struct atl_error *err);
 /* Writes worker->file. Errors: see compute_guest_write_file(). */
-ATL_MUST_CHECK enum atl_code compute_vm_write_config(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_write_config(struct compute_vm_task *worker, struct atl_error *err);
 
 /* --- volumes --- */
 
@@ -83,75 +83,65 @@ struct compute_vm_live_import {
  * no lock in the file. If it is killed, the agent starts it again with its id in spec->upid; this function
  * then takes over its tree lock. Errors: as compute_vm_lock_guest().
  */
-ATL_MUST_CHECK enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker,
-                                                        struct atl_error *err);
+enum atl_code compute_vm_lock_for_change(struct compute_vm_task *worker, struct atl_error *err);
 /* Writes the note "loose": the volumes that a clean-up removes unless the file names them, one per line. */
 void compute_vm_note_loose_volumes(struct compute_vm_task *worker,
                                    const struct compute_vm_created_volumes *created, const char *const *more,
                                    size_t more_count);
 
 /* Creates the new volumes of the configuration and replaces each STORAGE:SIZE with the volume id. */
-ATL_MUST_CHECK enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker,
-                                                       Atoll__Qemu__V1__Config *config,
-                                                       struct compute_vm_created_volumes *created,
-                                                       struct atl_error *err);
+enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *config,
+                                        struct compute_vm_created_volumes *created, struct atl_error *err);
 /* The same for one drive, which gets an empty volume. */
-ATL_MUST_CHECK enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker,
-                                                    const struct compute_drive *item,
-                                                    const struct compute_new_volume *new_volume,
-                                                    struct compute_vm_created_volumes *created,
-                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
-                                                    const Atoll__Storage__V1__VolumeInfo **ret_info,
-                                                    struct atl_error *err);
+enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struct compute_drive *item,
+                                     const struct compute_new_volume *new_volume,
+                                     struct compute_vm_created_volumes *created, struct atl_error *err);
+enum atl_code compute_vm_volume_info(struct compute_vm_task *worker, const char *volid,
+                                     const Atoll__Storage__V1__VolumeInfo **ret_info, struct atl_error *err);
 
 /* Undoes the preparation of the guest's own volumes after QEMU has exited. A failure is only logged. */
 void compute_vm_release_volumes(struct compute_vm_task *worker);
 /* Prepares a volume for QEMU, and fills in all of `volume` but its name. */
-ATL_MUST_CHECK enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
-                                                       const Atoll__Storage__V1__PathRequest *request,
-                                                       bool writes, struct compute_volume *volume,
-                                                       struct atl_error *err);
+enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
+                                        const Atoll__Storage__V1__PathRequest *request, bool writes,
+                                        struct compute_volume *volume, struct atl_error *err);
 
 /* Makes QEMU's user the owner of an image. A failure is only logged. */
 void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *path);
 
 /* Lets QEMU's user enter the folder images/ID of this file. A check only looks. Errors: ATL_E_DENIED in a
  * check, if that user cannot enter another folder on the path. */
-ATL_MUST_CHECK enum atl_code compute_vm_open_folders(struct compute_vm_task *worker, const char *path,
-                                                     struct atl_error *err);
+enum atl_code compute_vm_open_folders(struct compute_vm_task *worker, const char *path,
+                                      struct atl_error *err);
 /* Creates the folder for the sockets of the domain with this id, and returns its path. */
 const char *compute_vm_create_run_dir(struct compute_vm_task *worker, uint32_t vmid);
 
 /* Collects volume paths and bridges for compute_domain_xml(), and creates the guest's run folder. */
-ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
-                                                const Atoll__Qemu__V1__Config *config,
-                                                struct compute_machine *ret_machine, struct atl_error *err);
+enum atl_code compute_vm_machine(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
+                                 struct compute_machine *ret_machine, struct atl_error *err);
 
 /* Applies pending changes and starts the guest. The caller holds the tree lock. */
-ATL_MUST_CHECK enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err);
 /* Runs the same steps on worker->file as a check, which `check` collects. Errors: ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_start(struct compute_vm_task *worker,
-                                                    struct compute_check *check, struct atl_error *err);
+enum atl_code compute_vm_check_start(struct compute_vm_task *worker, struct compute_check *check,
+                                     struct atl_error *err);
 /* The same for a VM that the task has just imported. Each fault becomes a warning. */
 void compute_vm_warn_of_start(struct compute_vm_task *worker);
 /* The last step of a check: lets QEMU try the guest's hardware (core/vm/trial.h). */
-ATL_MUST_CHECK enum atl_code compute_vm_try_start(struct compute_vm_task *worker,
-                                                  const struct compute_guest *guest, struct atl_error *err);
+enum atl_code compute_vm_try_start(struct compute_vm_task *worker, const struct compute_guest *guest,
+                                   struct atl_error *err);
 /* Warns of the features of the guest's processor that its running QEMU cannot provide. */
 void compute_vm_warn_of_features(struct compute_vm_task *worker);
 /* For an operation that ends QEMU itself: run the hook pre-stop; release the devices and run post-stop. */
 void compute_vm_before_stop(struct compute_vm_task *worker);
 void compute_vm_after_stop(struct compute_vm_task *worker);
 /* Kills the guest's QEMU process on this node, if it exists. Its unwritten blocks are lost. */
-ATL_MUST_CHECK enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_kill_qemu(struct compute_vm_task *worker, struct atl_error *err);
 /* Asks the guest to shut down, and waits up to `seconds`. Errors: ATL_E_DEADLINE. */
-ATL_MUST_CHECK enum atl_code compute_vm_shut_down(struct compute_vm_task *worker, int64_t seconds,
-                                                  struct atl_error *err);
+enum atl_code compute_vm_shut_down(struct compute_vm_task *worker, int64_t seconds, struct atl_error *err);
 /* Regenerates the cloud-init drive, if the guest has one. */
-ATL_MUST_CHECK enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
-                                                        const struct compute_machine *machine,
-                                                        struct atl_error *err);
+enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
+                                         const struct compute_machine *machine, struct atl_error *err);
 
 /* Fills in the first name server and the search domains of the host, for guests that name none. */
 void compute_vm_read_host_dns(struct compute_cloudinit_info *info, struct atl_arena *arena);
@@ -166,48 +156,40 @@ Atoll__Network__V1__PortsRequest *compute_vm_task_ports(struct compute_vm_task *
  * Connects an interface of the running guest as worker->file describes it. `element` is its XML in the
  * domain.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char *name,
-                                                    const char *element, struct atl_error *err);
+enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char *name, const char *element,
+                                     struct atl_error *err);
 /* Warns of each interface of a running domain whose bridge has a lower MTU. only: a name, or NULL. */
 void compute_vm_warn_of_mtus(struct compute_vm_task *worker, const char *domain,
                              const struct compute_machine *machine, const char *only);
 /* Adds the device with its link down, and then connects it. Removes it again after a failure. */
-ATL_MUST_CHECK enum atl_code compute_vm_add_net(struct compute_vm_task *worker, const char *name,
-                                                const char *element, struct atl_error *err);
+enum atl_code compute_vm_add_net(struct compute_vm_task *worker, const char *name, const char *element,
+                                 struct atl_error *err);
 
 /* --- devices (task_devices.c, task_tpm.c) --- */
 
 /* The part of compute_vm_machine() for firmware, mappings, CPU models and host devices. It changes nothing.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_find_devices(struct compute_vm_task *worker,
-                                                     const Atoll__Qemu__V1__Config *config,
-                                                     struct compute_machine *machine, struct atl_error *err);
+enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
+                                      struct compute_machine *machine, struct atl_error *err);
 /* Reads a file of mappings or CPU models from the tree. A missing file is empty. */
-ATL_MUST_CHECK enum atl_code compute_vm_read_catalog(struct compute_vm_task *worker,
-                                                     enum compute_catalog_kind kind,
-                                                     struct compute_catalog *ret_catalog,
-                                                     struct atl_error *err);
+enum atl_code compute_vm_read_catalog(struct compute_vm_task *worker, enum compute_catalog_kind kind,
+                                      struct compute_catalog *ret_catalog, struct atl_error *err);
 /* Gives a new EFI disk the firmware's variables, and moves those of a disk that has grown to its end. */
-ATL_MUST_CHECK enum atl_code compute_vm_fill_efi_disk(const struct compute_machine *machine,
-                                                      struct atl_error *err);
+enum atl_code compute_vm_fill_efi_disk(const struct compute_machine *machine, struct atl_error *err);
 /* The first step of compute_vm_prepare_devices(), which changes nothing. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_devices(struct compute_vm_task *worker,
-                                                      const struct compute_machine *machine,
-                                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_vm_check_tpm(struct compute_vm_task *worker,
-                                                  const struct compute_machine *machine,
-                                                  struct atl_error *err);
+enum atl_code compute_vm_check_devices(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                       struct atl_error *err);
+enum atl_code compute_vm_check_tpm(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                   struct atl_error *err);
 /*
  * Call it just before QEMU starts: it fills a new EFI disk, creates mediated devices and starts the TPM.
  * Call compute_vm_release_devices() if this or the start fails, and after QEMU has exited.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_prepare_devices(struct compute_vm_task *worker,
-                                                        const struct compute_machine *machine,
-                                                        struct atl_error *err);
+enum atl_code compute_vm_prepare_devices(struct compute_vm_task *worker,
+                                         const struct compute_machine *machine, struct atl_error *err);
 void compute_vm_release_devices(struct compute_vm_task *worker);
-ATL_MUST_CHECK enum atl_code compute_vm_start_tpm(struct compute_vm_task *worker,
-                                                  const struct compute_machine *machine,
-                                                  struct atl_error *err);
+enum atl_code compute_vm_start_tpm(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                   struct atl_error *err);
 void compute_vm_stop_tpm(struct compute_vm_task *worker);
 /* Ends swtpm without its last write: after a migration, the volume may belong to the other node. */
 void compute_vm_kill_tpm(struct compute_vm_task *worker);
@@ -246,7 +228,7 @@ atl_task_fn compute_vm_task_stopped; /* after a guest has stopped by itself */
 atl_task_fn compute_vm_task_create, compute_vm_task_config, compute_vm_task_destroy, compute_vm_task_resize;
 
 /* Cuts the power of a running guest, with its hooks, and releases its volumes (task_power.c). */
-ATL_MUST_CHECK enum atl_code compute_vm_stop_guest(struct compute_vm_task *worker, struct atl_error *err);
+enum atl_code compute_vm_stop_guest(struct compute_vm_task *worker, struct atl_error *err);
 atl_task_fn compute_vm_preview_destroy, compute_vm_preview_config;
 
 #endif

@@ -175,8 +175,8 @@ static void record_settings(struct compute_vm_task *worker)
     const char *path =
         compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, "cloudinit", &worker->arena);
     const struct atl_fs_write_options options = {.open_flags = O_CREAT | O_TRUNC, .mode = 0600};
-    (void)!atl_fs_write(path, text, strlen(text), &options,
-                        NULL); /* without it, nothing is shown as pending */
+    (void)atl_fs_write(path, text, strlen(text), &options,
+                       NULL); /* without it, nothing is shown as pending */
 }
 
 enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,

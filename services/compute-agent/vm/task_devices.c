@@ -488,8 +488,8 @@ void compute_vm_release_devices(struct compute_vm_task *worker)
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     for (size_t i = 0; i < config->n_hostpci; i++) {
         const char *uuid = compute_mdev_uuid(worker->spec->vmid, config->hostpci[i]->index, &worker->arena);
-        (void)!atl_fs_write(atl_arena_format(&worker->arena, "/sys/bus/mdev/devices/%s/remove", uuid), "1", 1,
-                            &(const struct atl_fs_write_options){0}, NULL); /* it rarely exists */
+        (void)atl_fs_write(atl_arena_format(&worker->arena, "/sys/bus/mdev/devices/%s/remove", uuid), "1", 1,
+                           &(const struct atl_fs_write_options){0}, NULL); /* it rarely exists */
     }
     compute_vm_stop_tpm(worker);
 }

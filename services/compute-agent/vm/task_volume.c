@@ -35,7 +35,7 @@ void compute_vm_note_loose_volumes(struct compute_vm_task *worker,
     for (size_t i = 0; i < more_count; i++)
         atl_buf_printf(&text, "%s\n", more[i]);
     if (created->is_noted && text.length > 0) /* a full disk must not prevent the removal of a volume */
-        (void)!atl_task_write_note(worker->task, "loose", text.data, NULL);
+        (void)atl_task_write_note(worker->task, "loose", text.data, NULL);
 }
 
 static void add_created(struct compute_vm_task *worker, struct compute_vm_created_volumes *created,
@@ -107,9 +107,9 @@ static void cancel_import(struct compute_vm_task *worker, const char *job)
     const ProtobufCMessage *output = NULL;
     request.job = atl_arena_strdup(&worker->arena, job);
     /* Bypasses atl_task_call(), which fails in a stopped task. The storage-agent also ends unpolled jobs. */
-    (void)!atl_bus_call_wait(worker->bus, &atl_rpc_storage_v1_Volumes_ImportCancel, &request.base,
-                             &(const struct atl_call_options){.deadline = 5 * ATL_SECOND}, &worker->arena,
-                             &output, NULL);
+    (void)atl_bus_call_wait(worker->bus, &atl_rpc_storage_v1_Volumes_ImportCancel, &request.base,
+                            &(const struct atl_call_options){.deadline = 5 * ATL_SECOND}, &worker->arena,
+                            &output, NULL);
 }
 
 static enum atl_code wait_import(struct compute_vm_task *worker, const char *name, const char *job,

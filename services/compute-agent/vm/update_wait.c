@@ -37,7 +37,7 @@ static void delay_over(void *user)
     auto reply = pb_task_task_ref();
     reply.upid = wait->upid;
     wait->timer = NULL;
-    atl_request_reply(wait->request, &reply.base);
+    (void)atl_request_reply(wait->request, &reply.base);
     wait_free(wait);
 }
 
@@ -100,7 +100,7 @@ bool compute_vm_wait_for_conversion(struct compute_vm_module *qemu, struct atl_r
 /* The worker has written the file, and the caller's next read must find that in the cache. */
 static void send_reply(struct atl_request *request, const ProtobufCMessage *reply, void *)
 {
-    atl_request_reply(request, reply);
+    (void)atl_request_reply(request, reply);
 }
 
 static void answer_end(const struct compute_vm_wait *wait, const struct atl_task_info *info)

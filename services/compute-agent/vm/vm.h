@@ -78,9 +78,9 @@ void compute_vm_look_up_other_volumes(struct compute_vm_module *qemu, struct atl
                                       Atoll__Qemu__V1__Config *set, const char *awaited,
                                       void (*then)(void *user), void *user);
 /* Parses the guest's cached file into the arena. ret_text may be NULL. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code compute_vm_load_config(const struct compute_vm_module *qemu, uint32_t vmid,
-                                                    struct atl_arena *arena, struct compute_file *ret_file,
-                                                    const struct atl_file **ret_text, struct atl_error *err);
+enum atl_code compute_vm_load_config(const struct compute_vm_module *qemu, uint32_t vmid,
+                                     struct atl_arena *arena, struct compute_file *ret_file,
+                                     const struct atl_file **ret_text, struct atl_error *err);
 
 /* Returns the settings of a snapshot, or the current ones for NULL. Errors: see compute_snapshots_require().
  */
@@ -100,37 +100,36 @@ void compute_vm_fill_macs(const struct compute_vm_module *qemu, Atoll__Qemu__V1_
 void compute_vm_normalize_tags(const struct compute_vm_module *qemu, Atoll__Qemu__V1__Config *set,
                                struct atl_arena *arena);
 /* Requires Sys.Modify on / for an option that reaches the host or bypasses a lock. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_host_permission(const struct compute_vm_module *qemu,
-                                                              struct atl_request *request, bool is_requested,
-                                                              const char *field, struct atl_error *err);
+enum atl_code compute_vm_check_host_permission(const struct compute_vm_module *qemu,
+                                               struct atl_request *request, bool is_requested,
+                                               const char *field, struct atl_error *err);
 /* Checks a lock that a user sets. lock may be NULL. Errors: ATL_E_DENIED; ATL_E_INVALID only tasks set it. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_lock_permission(const struct compute_vm_module *qemu,
-                                                              struct atl_request *request, const char *lock,
-                                                              struct atl_error *err);
+enum atl_code compute_vm_check_lock_permission(const struct compute_vm_module *qemu,
+                                               struct atl_request *request, const char *lock,
+                                               struct atl_error *err);
 /* A new VM with devices of the host needs VM.Config.HWType on the VM or its pool, as a change does. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_create_permission(const struct compute_vm_module *qemu,
-                                                                struct atl_request *request,
-                                                                const Atoll__Qemu__V1__CreateRequest *in,
-                                                                struct atl_error *err);
+enum atl_code compute_vm_check_create_permission(const struct compute_vm_module *qemu,
+                                                 struct atl_request *request,
+                                                 const Atoll__Qemu__V1__CreateRequest *in,
+                                                 struct atl_error *err);
 /* compute_check_settings() for a VM. before is NULL for a new one. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_config_permission(
-    const struct compute_vm_module *qemu, struct atl_request *request, uint32_t vmid, const char *new_pool,
-    const Atoll__Qemu__V1__Config *before, const Atoll__Qemu__V1__Config *after, struct atl_error *err);
+enum atl_code compute_vm_check_config_permission(const struct compute_vm_module *qemu,
+                                                 struct atl_request *request, uint32_t vmid,
+                                                 const char *new_pool, const Atoll__Qemu__V1__Config *before,
+                                                 const Atoll__Qemu__V1__Config *after, struct atl_error *err);
 /*
  * Checks a change with compute_check_settings(). Changing or removing a CD-ROM drive also needs
  * VM.Config.CDROM, any other drive VM.Config.Disk. remove, revert: lists of names, or NULL.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu,
-                                                                struct atl_request *request, uint32_t vmid,
-                                                                const Atoll__Qemu__V1__Config *set,
-                                                                const char *remove, const char *revert,
-                                                                struct atl_error *err);
+enum atl_code compute_vm_check_change_permission(struct compute_vm_module *qemu, struct atl_request *request,
+                                                 uint32_t vmid, const Atoll__Qemu__V1__Config *set,
+                                                 const char *remove, const char *revert,
+                                                 struct atl_error *err);
 
 /* Prepares the settings of a request (or NULL) for storing: hashes `cipassword` unless the guest runs
  * Windows, drops a masked one, and warns of settings that have no effect. */
-ATL_MUST_CHECK enum atl_code compute_vm_check_settings(const struct compute_vm_module *qemu,
-                                                       struct atl_request *request, uint32_t vmid,
-                                                       Atoll__Qemu__V1__Config *set, struct atl_error *err);
+enum atl_code compute_vm_check_settings(const struct compute_vm_module *qemu, struct atl_request *request,
+                                        uint32_t vmid, Atoll__Qemu__V1__Config *set, struct atl_error *err);
 
 /* Asks the storage-agent for the existing volumes that `set` names (it may be NULL), writes their sizes into
  * it and calls `then`. If a volume cannot be used, the request fails instead. */

@@ -47,15 +47,14 @@ struct config_record *config_record_new(const char *path, uint64_t bytes_max);
 void config_record_free(struct config_record **record);
 
 /* Errors of all three: ATL_E_IO. A new file has an empty state. */
-ATL_MUST_CHECK enum atl_code config_record_read_state(struct config_record *record, struct atl_arena *arena,
-                                                      ProtobufCBinaryData *ret_state, struct atl_error *err);
+enum atl_code config_record_read_state(struct config_record *record, struct atl_arena *arena,
+                                       ProtobufCBinaryData *ret_state, struct atl_error *err);
 /* Is atomic. It does not wait for the disk, so a power failure may lose the last writes. */
-ATL_MUST_CHECK enum atl_code config_record_write(struct config_record *record,
-                                                 struct config_record_write *write, struct atl_error *err);
+enum atl_code config_record_write(struct config_record *record, struct config_record_write *write,
+                                  struct atl_error *err);
 /* Reads one page of at most 256 rows or about 512 KiB. No rows: the query has no more. */
-ATL_MUST_CHECK enum atl_code config_record_read(struct config_record *record,
-                                                const struct config_record_query *query,
-                                                struct atl_arena *arena, struct config_record_rows *ret_rows,
-                                                struct atl_error *err);
+enum atl_code config_record_read(struct config_record *record, const struct config_record_query *query,
+                                 struct atl_arena *arena, struct config_record_rows *ret_rows,
+                                 struct atl_error *err);
 
 #endif

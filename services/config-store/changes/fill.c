@@ -186,7 +186,7 @@ static void send_page(void *user)
         config_refuse(op->scan.request, ATL_E_UNAVAILABLE, NULL,
                       "this node cannot write its record of changes");
     else
-        atl_request_reply(op->scan.request, &op->reply.base);
+        (void)atl_request_reply(op->scan.request, &op->reply.base);
 }
 
 enum atl_code config_changes_handle_fetch(struct config_changes *changes, struct atl_request *request,

@@ -124,7 +124,7 @@ static void send_list(void *user)
     if (op->bytes >= LIST_BYTES_MAX)
         atl_request_warn(op->reader.request, "the answer is full; give before=%s for the older changes",
                          op->reply.entry[op->reply.n_entry - 1]->id);
-    atl_request_reply(op->reader.request, &op->reply.base);
+    (void)atl_request_reply(op->reader.request, &op->reply.base);
 }
 
 static void start_list(enum atl_code code, const struct atl_error *, void *user)
@@ -237,7 +237,7 @@ void config_changes_find(struct config_changes *changes, struct atl_request *req
 static void send_found(struct config_changes *, struct atl_request *request,
                        const struct config_found_change *found, const void *)
 {
-    atl_request_reply(request, &found->stored->entry->base);
+    (void)atl_request_reply(request, &found->stored->entry->base);
 }
 
 static void get_change(struct config_changes *changes, struct atl_request *request,

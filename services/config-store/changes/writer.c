@@ -188,9 +188,9 @@ static void run_record_job(struct atl_pool_job *pool_job)
     struct config_record_job *job = (struct config_record_job *)pool_job;
     struct config_record *record = job->changes->record;
     if (job->writes)
-        (void)!config_record_write(record, &job->write, &job->write_error);
+        (void)config_record_write(record, &job->write, &job->write_error);
     if (job->scan != NULL)
-        (void)!config_record_read(record, &job->scan->query, &job->arena, &job->rows, &job->read_error);
+        (void)config_record_read(record, &job->scan->query, &job->arena, &job->rows, &job->read_error);
 }
 
 static void on_record_job_done(struct atl_pool_job *pool_job)

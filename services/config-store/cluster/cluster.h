@@ -26,26 +26,24 @@ struct config_cluster_start {
  * The caller sets start->node_files. Blocks while etcd starts and while the tree moves.
  * Errors: ATL_E_IO, ATL_E_INVALID cluster.conf; ATL_E_UNAVAILABLE the supervisor.
  */
-ATL_MUST_CHECK enum atl_code config_cluster_begin(struct config_cluster_start *start, struct atl_loop *loop,
-                                                  struct config_backend_choice *choice,
-                                                  struct atl_error *err);
+enum atl_code config_cluster_begin(struct config_cluster_start *start, struct atl_loop *loop,
+                                   struct config_backend_choice *choice, struct atl_error *err);
 void config_cluster_start_done(struct config_cluster_start *start);
 /*
  * Call it after the store is open. A joining node imports its own files into the cluster's tree. If that is
  * impossible, or if the node was removed while it was offline, the node becomes standalone. After any error,
  * config-store must exit.
  */
-ATL_MUST_CHECK enum atl_code config_cluster_finish(struct config_service *config,
-                                                   struct config_cluster_start *start, struct atl_error *err);
+enum atl_code config_cluster_finish(struct config_service *config, struct config_cluster_start *start,
+                                    struct atl_error *err);
 
 struct config_cluster;
 struct config_cluster_options {
     struct config_cluster_start *start; /* borrowed for the call; node_files and conf are copied */
     const char *tasks_dir;              /* folder with tasks/; NULL: the state folder */
 };
-ATL_MUST_CHECK enum atl_code config_cluster_open(struct config_service *config,
-                                                 const struct config_cluster_options *options,
-                                                 struct config_cluster **ret_cluster, struct atl_error *err);
+enum atl_code config_cluster_open(struct config_service *config, const struct config_cluster_options *options,
+                                  struct config_cluster **ret_cluster, struct atl_error *err);
 void config_cluster_close(struct config_cluster **cluster);
 
 /* Returns the runner of all tasks of config-store. */

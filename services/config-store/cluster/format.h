@@ -10,9 +10,8 @@
  * of a standalone node. Errors: ATL_E_STATE the tree has a newer format; those of a transaction, and of
  * config_tree_file_write().
  */
-ATL_MUST_CHECK enum atl_code config_format_start(struct config_service *config,
-                                                 const struct config_cluster_start *start,
-                                                 struct atl_error *err);
+enum atl_code config_format_start(struct config_service *config, const struct config_cluster_start *start,
+                                  struct atl_error *err);
 
 /* The migration of a cluster's tree, which the leading node runs when all nodes know the format. */
 struct config_format;

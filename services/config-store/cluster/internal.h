@@ -67,9 +67,8 @@ struct config_cluster {
 };
 
 /* Parses corosync.conf from the tree. Errors: ATL_E_STATE the node is standalone; ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_cluster_conf(const struct config_cluster *cluster,
-                                                 struct atl_arena *arena, struct config_corosync *ret_conf,
-                                                 struct atl_error *err);
+enum atl_code config_cluster_conf(const struct config_cluster *cluster, struct atl_arena *arena,
+                                  struct config_corosync *ret_conf, struct atl_error *err);
 /* Returns the operation that stores conf in the tree. */
 struct config_op config_cluster_conf_op(const struct config_corosync *conf, struct atl_arena *arena);
 /* Returns a compare that holds until the file changes. */
@@ -99,9 +98,9 @@ struct config_token_claim {
     enum config_token_kind kind;
 };
 /* Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code config_token_check(const struct config_cluster *cluster, struct atl_arena *arena,
-                                                const struct config_token_claim *claim,
-                                                struct config_token *ret_token, struct atl_error *err);
+enum atl_code config_token_check(const struct config_cluster *cluster, struct atl_arena *arena,
+                                 const struct config_token_claim *claim, struct config_token *ret_token,
+                                 struct atl_error *err);
 struct config_token_options { /* the texts must live as long as the request */
     const char *address;      /* ADDRESS:PORT of the admitting gateway; NULL: automatic */
     uint32_t lifetime_s;
@@ -144,8 +143,8 @@ void config_handle_admit_witness(
  * Errors: ATL_E_INVALID "address"; ATL_E_STATE this cluster cannot use a witness; ATL_E_EXISTS it has another
  * witness.
  */
-ATL_MUST_CHECK enum atl_code config_witness_check_address(const struct config_corosync *conf,
-                                                          const char *address, struct atl_error *err);
+enum atl_code config_witness_check_address(const struct config_corosync *conf, const char *address,
+                                           struct atl_error *err);
 /* Returns NULL without a witness. */
 Atoll__Cluster__V1__Witness *config_witness_read(const struct config_cluster *cluster,
                                                  struct atl_arena *arena);
@@ -191,10 +190,8 @@ struct config_secrets_query {
     bool newer;          /* fetch them only if they are newer than ours */
 };
 /* Calls secrets_call->fn once. Errors: ATL_E_IO this node's key cannot be read. */
-ATL_MUST_CHECK enum atl_code config_request_secrets(struct config_secrets_call *secrets_call,
-                                                    struct config_cluster *cluster,
-                                                    const struct config_secrets_query *query,
-                                                    struct atl_error *err);
+enum atl_code config_request_secrets(struct config_secrets_call *secrets_call, struct config_cluster *cluster,
+                                     const struct config_secrets_query *query, struct atl_error *err);
 
 /* cluster/secrets/rotate.c: rotates the shared secrets and renews certificates. */
 struct config_rotate *config_rotate_new(struct config_cluster *cluster);
@@ -226,9 +223,8 @@ void config_cluster_reload(struct config_cluster *cluster);
 void config_joining_tick(struct config_cluster *cluster);
 
 /* Validates the links and returns their addresses, borrowed from the slots. Errors name the link. */
-ATL_MUST_CHECK enum atl_code config_links_read(Atoll__Cluster__V1__LinkSlot *const *slots, size_t count,
-                                               const char *ret_links[CONFIG_LINKS_MAX],
-                                               struct atl_error *err);
+enum atl_code config_links_read(Atoll__Cluster__V1__LinkSlot *const *slots, size_t count,
+                                const char *ret_links[CONFIG_LINKS_MAX], struct atl_error *err);
 /* Packs a message into the arena and returns the operation that stores it at path. */
 struct config_op config_put_message(struct atl_arena *arena, const char *path,
                                     const ProtobufCMessage *message);

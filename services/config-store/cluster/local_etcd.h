@@ -10,13 +10,13 @@
  * Opens a channel to etcd with the certificates in DIR/etcd. endpoints is a comma-separated list; the channel
  * prefers the first one. Errors: ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code config_local_etcd_channel(const struct config_node_files *node_files,
-                                                       const char *endpoints, struct atl_loop *loop,
-                                                       struct atl_grpc **ret_channel, struct atl_error *err);
+enum atl_code config_local_etcd_channel(const struct config_node_files *node_files, const char *endpoints,
+                                        struct atl_loop *loop, struct atl_grpc **ret_channel,
+                                        struct atl_error *err);
 
 /* Replaces the endpoints of an open channel. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_local_etcd_set_members(struct atl_grpc *channel, const char *endpoints,
-                                                           struct atl_error *err);
+enum atl_code config_local_etcd_set_members(struct atl_grpc *channel, const char *endpoints,
+                                            struct atl_error *err);
 
 enum config_etcd_state {
     CONFIG_ETCD_SILENT,  /* not running */

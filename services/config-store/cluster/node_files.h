@@ -33,29 +33,24 @@ const char *config_node_files_path(const struct config_node_files *node_files, c
                                    struct atl_arena *arena);
 
 /* Replaces a file atomically and durably, with mode 0600. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_node_files_write(const struct config_node_files *node_files,
-                                                     const char *name, const struct atl_buf *content,
-                                                     struct atl_error *err);
+enum atl_code config_node_files_write(const struct config_node_files *node_files, const char *name,
+                                      const struct atl_buf *content, struct atl_error *err);
 /* Errors: ATL_E_ABSENT; ATL_E_IO; ATL_E_LIMIT over 1 MiB. */
-ATL_MUST_CHECK enum atl_code config_node_files_read(const struct config_node_files *node_files,
-                                                    const char *name, struct atl_buf *content,
-                                                    struct atl_error *err);
+enum atl_code config_node_files_read(const struct config_node_files *node_files, const char *name,
+                                     struct atl_buf *content, struct atl_error *err);
 /* Renames a file durably. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_node_files_rename(const struct config_node_files *node_files,
-                                                      const char *from, const char *to,
-                                                      struct atl_error *err);
+enum atl_code config_node_files_rename(const struct config_node_files *node_files, const char *from,
+                                       const char *to, struct atl_error *err);
 void config_node_files_remove(const struct config_node_files *node_files, const char *name);
 /* Empties a folder recursively, and creates it if it is missing. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_node_files_empty(const struct config_node_files *node_files,
-                                                     const char *name, struct atl_error *err);
+enum atl_code config_node_files_empty(const struct config_node_files *node_files, const char *name,
+                                      struct atl_error *err);
 
 /* Reads cluster.conf. Without the file, the state is CONFIG_ALONE. Errors: ATL_E_IO, ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_node_files_conf(const struct config_node_files *node_files,
-                                                    struct config_cluster_conf *ret_conf,
-                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code config_node_files_set_conf(const struct config_node_files *node_files,
-                                                        const struct config_cluster_conf *conf,
-                                                        struct atl_error *err);
+enum atl_code config_node_files_conf(const struct config_node_files *node_files,
+                                     struct config_cluster_conf *ret_conf, struct atl_error *err);
+enum atl_code config_node_files_set_conf(const struct config_node_files *node_files,
+                                         const struct config_cluster_conf *conf, struct atl_error *err);
 
 #define CONFIG_CERTIFICATE_LIFE INT64_C(31536000) /* seconds; a year */
 
@@ -66,7 +61,7 @@ bool config_node_files_votes(const struct config_node_files *node_files);
  * Makes the node standalone: stops the daemons and deletes the cluster's files. Writes `why` to cluster.why;
  * NULL leaves that file unchanged. Errors: ATL_E_IO, and those of config_daemon_set().
  */
-ATL_MUST_CHECK enum atl_code config_node_files_leave(const struct config_node_files *node_files,
-                                                     const char *why, struct atl_error *err);
+enum atl_code config_node_files_leave(const struct config_node_files *node_files, const char *why,
+                                      struct atl_error *err);
 
 #endif

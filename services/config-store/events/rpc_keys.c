@@ -41,7 +41,7 @@ void config_events_handle_list_keys(struct config_events *events, struct atl_req
         pb_events_key_row_set_created(row, keys->items[i].created);
         pb_events_list_keys_reply_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static struct config_event_keys *read_for_edit(const struct config_edit *edit)
@@ -70,7 +70,7 @@ static void on_authorized(const struct config_store_result *result, void *user)
     reply.public_key = op->public_key;
     reply.secret_key = op->secret_key[0] != '\0' ? op->secret_key : NULL;
     reply.server_key = op->server_key;
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 /* Creates the subscriber's pair unless the caller has one, and the server's pair for the first key. */

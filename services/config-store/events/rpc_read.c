@@ -64,7 +64,7 @@ static void answer_waiter(struct config_event_waiter *waiter, const struct confi
     if (busy)
         pb_events_read_reply_set_busy(&reply, true);
     unlink_waiter(waiter);
-    atl_request_reply(waiter->request, &reply.base);
+    (void)atl_request_reply(waiter->request, &reply.base);
 }
 
 /* Returns false if there are no events for the waiter yet. Otherwise it has answered and freed the waiter. */

@@ -66,7 +66,7 @@ void config_events_handle_list_services(struct config_events *events, struct atl
 {
     const Atoll__Events__V1__ListServicesReply reply =
         config_events_own_services(events->config->program, atl_request_arena(request));
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static const Atoll__Events__V1__ServiceRow *find_row(const struct atl_reply *reply, const char *name)

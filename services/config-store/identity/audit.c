@@ -84,7 +84,7 @@ static void reply_entries(struct atl_request *request, const struct config_audit
     auto reply = pb_access_audit_entries();
     reply.entry = search->entries;
     reply.n_entry = search->count;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 struct search_op {

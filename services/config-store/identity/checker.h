@@ -36,13 +36,12 @@ struct config_checker *config_checker_new(struct atl_loop *loop, const char *pam
 /* Waits for the running jobs. Calls no more callbacks. */
 void config_checker_free(struct config_checker **checker);
 /* fn is called once, later. Errors: ATL_E_LIMIT the queue is full; ATL_E_INVALID password too long. */
-ATL_MUST_CHECK enum atl_code config_checker_run(struct config_checker *checker,
-                                                const struct config_check *check, config_check_fn *fn,
-                                                void *user, struct atl_error *err);
+enum atl_code config_checker_run(struct config_checker *checker, const struct config_check *check,
+                                 config_check_fn *fn, void *user, struct atl_error *err);
 
 /* For tests and the first start: hashes in the calling thread. */
-ATL_MUST_CHECK enum atl_code config_password_hash(const char *password, char ret_hash[CONFIG_HASH_MAX],
-                                                  struct atl_error *err);
+enum atl_code config_password_hash(const char *password, char ret_hash[CONFIG_HASH_MAX],
+                                   struct atl_error *err);
 /* Checks against an Argon2id or imported crypt hash. *ret_old: the hash should be upgraded. Thread-safe. */
 bool config_password_matches(const char *hash, const char *password, bool *ret_old);
 

@@ -18,8 +18,7 @@ void config_factors_store(struct config_edit *edit, const char *user,
 const char *config_factor_of_realm(const struct config_service *config, const char *user,
                                    struct atl_arena *arena);
 /* Like config_ceremony_init(), with the current datacenter.cfg. */
-ATL_MUST_CHECK enum atl_code config_ceremony_load(const struct config_service *config,
-                                                  struct config_ceremony *ceremony, struct atl_arena *arena,
-                                                  struct atl_error *err);
+enum atl_code config_ceremony_load(const struct config_service *config, struct config_ceremony *ceremony,
+                                   struct atl_arena *arena, struct atl_error *err);
 
 #endif

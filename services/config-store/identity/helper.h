@@ -20,10 +20,9 @@ void config_helper_call(struct config_service *config, struct atl_request *reque
                         const Atoll__Access__V1__HelperRequest *input, config_helper_fn *fn, void *user);
 
 /* For tasks: blocks until the helper has ended. */
-ATL_MUST_CHECK enum atl_code config_helper_wait(const Atoll__Access__V1__HelperRequest *input, atl_ns timeout,
-                                                struct atl_arena *arena,
-                                                const Atoll__Access__V1__HelperReply **ret_reply,
-                                                struct atl_error *err);
+enum atl_code config_helper_wait(const Atoll__Access__V1__HelperRequest *input, atl_ns timeout,
+                                 struct atl_arena *arena, const Atoll__Access__V1__HelperReply **ret_reply,
+                                 struct atl_error *err);
 
 /* Reads domains.cfg with the queued changes. */
 struct atl_objects config_current_realms(const struct config_service *config, struct atl_arena *arena);

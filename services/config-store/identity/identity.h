@@ -17,9 +17,8 @@
  * Creates missing keys and user.cfg, then loads the keys. Blocks for about a second at the first start.
  * Errors: ATL_E_IO the node key; ATL_E_INVALID a key in the tree is malformed.
  */
-ATL_MUST_CHECK enum atl_code config_identity_open(struct config_service *config, const char *pam_helper,
-                                                  struct config_identity **ret_identity,
-                                                  struct atl_error *err);
+enum atl_code config_identity_open(struct config_service *config, const char *pam_helper,
+                                   struct config_identity **ret_identity, struct atl_error *err);
 void config_identity_free(struct config_identity **identity);
 
 struct config_checker *config_identity_checker(struct config_identity *identity);
@@ -35,14 +34,13 @@ char *config_identity_ticket(struct config_identity *identity, const char *user,
 char *config_identity_csrf(struct config_identity *identity, const char *user, struct atl_arena *arena);
 bool config_identity_csrf_valid(struct config_identity *identity, const char *text, const char *user);
 /* Verifies a ticket and returns its user. Errors: ATL_E_UNAUTHENTICATED, also after a logout. */
-ATL_MUST_CHECK enum atl_code config_identity_ticket_user(struct config_identity *identity, const char *ticket,
-                                                         struct atl_arena *arena, const char **ret_user,
-                                                         struct atl_error *err);
+enum atl_code config_identity_ticket_user(struct config_identity *identity, const char *ticket,
+                                          struct atl_arena *arena, const char **ret_user,
+                                          struct atl_error *err);
 /* Prepares the assertion of a user or token that has not logged in. Errors: ATL_E_DENIED it is not active. */
-ATL_MUST_CHECK enum atl_code config_identity_name_caller(const struct config_service *config,
-                                                         const char *authid, struct atl_arena *arena,
-                                                         struct atl_assertion *ret_caller,
-                                                         struct atl_error *err);
+enum atl_code config_identity_name_caller(const struct config_service *config, const char *authid,
+                                          struct atl_arena *arena, struct atl_assertion *ret_caller,
+                                          struct atl_error *err);
 /* Signs an assertion. The caller sets user, token, session and has_stamp; this function fills in the rest. */
 const uint8_t *config_identity_assert(struct config_identity *identity, struct atl_assertion *assertion,
                                       struct atl_arena *arena, size_t *ret_size);
@@ -57,7 +55,7 @@ char *config_new_nonce(struct atl_arena *arena);
  * on every node. ops needs space for three. Blocks while it generates an RSA key.
  * Errors: ATL_E_INTERNAL.
  */
-ATL_MUST_CHECK enum atl_code config_identity_new_keys(struct atl_arena *arena, struct config_op *ops,
-                                                      size_t *ret_count, struct atl_error *err);
+enum atl_code config_identity_new_keys(struct atl_arena *arena, struct config_op *ops, size_t *ret_count,
+                                       struct atl_error *err);
 
 #endif

@@ -86,7 +86,7 @@ static void send_challenge(const struct config_login *login, const Atoll__Access
     reply.ticket = config_signed_create(&signer, challenge_purpose(login, factors), payload);
     /* Clients read the token before they look at NeedTFA. It is useless without a ticket. */
     reply.csrfpreventiontoken = config_identity_csrf(login->config->identity, login->user, arena);
-    atl_request_reply(login->request, &reply.base);
+    (void)atl_request_reply(login->request, &reply.base);
 }
 
 /* --- the answer --- */

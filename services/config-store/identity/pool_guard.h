@@ -8,10 +8,9 @@
 #include "tree/file_edit.h"
 
 /* Checks the guests' files in an agent's transaction. `ops` needs space for one more. Errors: ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code config_pool_guard_txn(struct config_service *config,
-                                                   const Atoll__Store__V1__TxnRequest *message,
-                                                   struct config_txn *txn, struct config_op *ops,
-                                                   struct atl_arena *arena, struct atl_error *err);
+enum atl_code config_pool_guard_txn(struct config_service *config,
+                                    const Atoll__Store__V1__TxnRequest *message, struct config_txn *txn,
+                                    struct config_op *ops, struct atl_arena *arena, struct atl_error *err);
 
 /*
  * Stores new limits of the pool, and checks that the guests in `joining` fit. Both may be NULL.

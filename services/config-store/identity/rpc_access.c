@@ -145,7 +145,7 @@ static void handle_list_acl(struct config_service *config, struct atl_request *r
         if (all || config_rights_check_path(&subject, rule->path, NULL) == ATL_OK)
             reply.entry[reply.n_entry++] = rule_row(arena, rule);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 constexpr int RULES_AT_ONCE_MAX = 20000;

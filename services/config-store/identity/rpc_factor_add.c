@@ -60,7 +60,7 @@ static void send_challenge(void *user)
         atl_request_fail(op->request, &error, NULL);
         return;
     }
-    atl_request_reply(op->request, &op->reply->base);
+    (void)atl_request_reply(op->request, &op->reply->base);
 }
 
 /* Clients send back either the options that they got, or only the challenge in them. */

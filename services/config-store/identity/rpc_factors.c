@@ -75,7 +75,7 @@ static void handle_list_all(struct config_service *config, struct atl_request *r
             pb_access_user_factors_set_tfa_locked_until(row, factors->locked_until);
         pb_access_list_all_factors_reply_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void handle_list(struct config_service *config, struct atl_request *request,
@@ -87,7 +87,7 @@ static void handle_list(struct config_service *config, struct atl_request *reque
     auto reply = pb_access_list_factors_reply();
     reply.entry = infos_of(factors, atl_request_arena(request));
     reply.n_entry = factors->n_factor;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static Atoll__Access__V1__StoredFactor *need_factor(struct atl_request *request,
@@ -107,7 +107,7 @@ static void handle_get(struct config_service *config, struct atl_request *reques
     const Atoll__Access__V1__StoredFactor *factor =
         factors != NULL ? need_factor(request, factors, params->id) : NULL;
     if (factor != NULL)
-        atl_request_reply(request, &info_of(factor)->base);
+        (void)atl_request_reply(request, &info_of(factor)->base);
 }
 
 static void handle_types(struct config_service *config, struct atl_request *request,
@@ -125,7 +125,7 @@ static void handle_types(struct config_service *config, struct atl_request *requ
     for (size_t i = 0; i < ATL_COUNT(types) && params->multiple; i++)
         if (config_factors_usable(factors, types[i]))
             pb_access_get_factor_types_reply_add_types(&reply, arena, NULL, types[i]);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- changing --- */

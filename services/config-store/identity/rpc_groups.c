@@ -41,7 +41,7 @@ void config_handle_list_groups(struct config_service *config, struct atl_request
         row->users = atl_list_to_text(&group->members, arena);
         reply.entry[reply.n_entry++] = row;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void config_handle_get_group(struct config_service *config, struct atl_request *request,
@@ -60,7 +60,7 @@ void config_handle_get_group(struct config_service *config, struct atl_request *
     reply.members = atl_arena_array(arena, char *, group->members.count + 1);
     for (size_t i = 0; i < group->members.count; i++)
         reply.members[reply.n_members++] = atl_arena_strdup(arena, group->members.items[i]);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static bool create_group(struct config_edit *edit, const void *input)

@@ -24,7 +24,7 @@ static void reply_assertion(struct config_service *config, struct atl_request *r
     reply.user = atl_arena_strdup(arena, caller.user);
     reply.token = atl_arena_copy_text(arena, caller.token);
     reply.expires = caller.expires;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /*
@@ -143,7 +143,7 @@ static void reply_set(const struct config_store_result *result, void *user)
     if (result->code != ATL_OK)
         atl_request_fail(request, &result->error, NULL);
     else
-        atl_request_reply(request, &reply.base);
+        (void)atl_request_reply(request, &reply.base);
 }
 
 static bool store_password(struct config_edit *edit, const void *params)

@@ -170,7 +170,7 @@ void config_login_finish(const struct config_login *login)
                           ATL_CODED("denied", "Permission check failed (%s, %s)"), login->path, login->privs);
             return;
         }
-        atl_request_reply(login->request, &reply.base);
+        (void)atl_request_reply(login->request, &reply.base);
         return;
     }
     reply.ticket = sign_ticket(login, arena);
@@ -183,7 +183,7 @@ void config_login_finish(const struct config_login *login)
         config_refuse(login->request, ATL_E_INTERNAL, NULL, "the key that signs tickets does not work");
         return;
     }
-    atl_request_reply(login->request, &reply.base);
+    (void)atl_request_reply(login->request, &reply.base);
 }
 
 static void on_hash_upgraded(const struct config_store_result *result, void *)

@@ -47,7 +47,7 @@ static void on_discovered(const Atoll__Access__V1__HelperReply *reply, const str
     }
     auto output = pb_access_openid_url_reply();
     output.url = config_openid_url(&op->openid, op->realm->settings->server, reply->authorization_endpoint);
-    atl_request_reply(op->login.request, &output.base);
+    (void)atl_request_reply(op->login.request, &output.base);
 }
 
 static void handle_url(struct config_service *config, struct atl_request *request,

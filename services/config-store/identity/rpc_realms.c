@@ -36,7 +36,7 @@ void config_handle_list_domains(struct config_service *config, struct atl_reques
             pb_access_domains_row_set_default(row, realm->settings->default_);
         pb_access_list_domains_reply_add_entry(&reply, arena, NULL, row);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 enum atl_code config_handle_get_domain(struct config_service *config, struct atl_request *request,

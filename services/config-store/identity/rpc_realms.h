@@ -28,11 +28,9 @@ void config_handle_apply_sync(struct config_service *config, struct atl_request 
 void config_sync_preview(struct config_service *config, struct atl_request *request,
                          Atoll__Access__V1__HelperRequest *call, Atoll__Access__V1__SyncOptions *options);
 /* Prepares a task. options may be NULL. Errors: ATL_E_ABSENT; ATL_E_INVALID, see config_sync_options(). */
-ATL_MUST_CHECK enum atl_code config_sync_prepare(const struct config_service *config, const char *realm,
-                                                 const Atoll__Access__V1__SyncOptions *options,
-                                                 struct atl_arena *arena,
-                                                 Atoll__Access__V1__SyncWork **ret_work,
-                                                 struct atl_error *err);
+enum atl_code config_sync_prepare(const struct config_service *config, const char *realm,
+                                  const Atoll__Access__V1__SyncOptions *options, struct atl_arena *arena,
+                                  Atoll__Access__V1__SyncWork **ret_work, struct atl_error *err);
 atl_task_fn config_task_sync;
 
 atl_handler_fn config_handle_sync_jobs; /* all five methods */

@@ -55,7 +55,7 @@ void config_handle_list_roles(struct config_service *config, struct atl_request 
         pb_access_roles_row_set_special(row, atl_builtin_role(row->roleid) != NULL);
         reply.entry[reply.n_entry++] = row;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void config_handle_get_role(struct config_service *config, struct atl_request *request,
@@ -77,7 +77,7 @@ void config_handle_get_role(struct config_service *config, struct atl_request *r
         pb_access_privilege_flag_set_value(flag, true);
         reply.entry[reply.n_entry++] = flag;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Adds privileges to the role and writes it. False: the request was refused. */

@@ -68,7 +68,7 @@ static void on_listed(const Atoll__Access__V1__HelperReply *reply, const struct 
     Atoll__Access__V1__SyncReport *report = config_sync_apply(&op->sync, copy.acl);
     if (reply->listing == NULL) /* an OpenID provider lists nobody */
         report->incomplete = NULL;
-    atl_request_reply(op->request, &report->base);
+    (void)atl_request_reply(op->request, &report->base);
 }
 
 void config_sync_preview(struct config_service *config, struct atl_request *request,
@@ -158,7 +158,7 @@ static bool apply_listing(struct config_edit *edit, const void *input)
     sync.realm = config_realm_with_defaults(sync.realm, format, edit->acl->arena);
     const Atoll__Access__V1__SyncReport *report = config_sync_apply(&sync, edit->acl);
     if (params->dry_run || report->added + report->updated + report->removed + report->revoked == 0) {
-        atl_request_reply(edit->request, &report->base);
+        (void)atl_request_reply(edit->request, &report->base);
         return false;
     }
     edit->follows_directory = true;

@@ -88,7 +88,7 @@ void config_handle_get_token(struct config_service *config, struct atl_request *
     reply.comment = dup_or_null(atl_request_arena(request), token->comment);
     pb_access_get_token_reply_set_expire(&reply, token->expire);
     pb_access_get_token_reply_set_privsep(&reply, token->separate);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Checks the token as it would be written. False: the request was refused. */
@@ -162,7 +162,7 @@ static void reply_created(const struct config_store_result *result, void *user)
     reply.full_tokenid = atl_arena_strdup(arena, token_result->id);
     reply.info = &info;
     reply.value = token_result->secret;
-    atl_request_reply(token_result->request, &reply.base);
+    (void)atl_request_reply(token_result->request, &reply.base);
 }
 
 static bool create_token(struct config_edit *edit, const void *input)
@@ -223,7 +223,7 @@ static void reply_updated(const struct config_store_result *result, void *user)
         reply.full_tokenid = atl_arena_strdup(arena, token_result->id);
         reply.value = token_result->secret;
     }
-    atl_request_reply(token_result->request, &reply.base);
+    (void)atl_request_reply(token_result->request, &reply.base);
 }
 
 /* False: the request was refused. */

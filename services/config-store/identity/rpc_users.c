@@ -147,7 +147,7 @@ void config_handle_list_users(struct config_service *config, struct atl_request 
             user_row(acl, row, params->has_full && params->full ? &groups[i] : NULL, arena);
         add_login_state(config, &realms, reply.entry[reply.n_entry++]);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void append_json_token(struct atl_buf *text, const struct atl_token *token, bool first)

@@ -150,7 +150,7 @@ static void handle_status(struct config_imports *imports, struct atl_request *re
     const struct config_holds holds =
         config_holds_read(config_store_tree(imports->config->store), atl_request_arena(request));
     const Atoll__Import__V1__Status status = config_holds_count(&holds);
-    atl_request_reply(request, &status.base);
+    (void)atl_request_reply(request, &status.base);
 }
 
 static enum atl_code handle_report(struct config_imports *imports, struct atl_request *request,

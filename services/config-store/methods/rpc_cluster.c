@@ -33,7 +33,7 @@ static void handle_version(struct config_service *config, struct atl_request *re
         reply.console = console;
     if (config_line_value(options, "keyboard", keyboard, sizeof keyboard))
         reply.keyboard = keyboard;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- /cluster/resources
@@ -183,7 +183,7 @@ static void handle_resources(struct config_service *config, struct atl_request *
         add_storages(&list_op);
     if (type != NULL ? strcmp(type, "sdn") == 0 : !list_op.whole)
         add_networks(&list_op);
-    atl_request_reply(request, &list_op.reply.base);
+    (void)atl_request_reply(request, &list_op.reply.base);
 }
 
 static void handle_notes(struct config_service *config, struct atl_request *request,
@@ -194,10 +194,10 @@ static void handle_notes(struct config_service *config, struct atl_request *requ
     struct atl_subject subject;
     if (!config_get_subject(config, request, &subject))
         return;
-    atl_request_reply(request, &config_notes_search(status, &subject, params->search,
-                                                    params->has_limit ? params->limit : DEFAULT_LIMIT,
-                                                    atl_request_arena(request))
-                                    ->base);
+    (void)atl_request_reply(request, &config_notes_search(status, &subject, params->search,
+                                                          params->has_limit ? params->limit : DEFAULT_LIMIT,
+                                                          atl_request_arena(request))
+                                          ->base);
 }
 
 /* --- /nodes, /cluster/status, /cluster/tasks, /cluster/nextid
@@ -248,7 +248,7 @@ static void handle_nodes(struct config_service *config, struct atl_request *requ
     for (size_t i = 0; i < count; i++)
         reply.entry[reply.n_entry++] =
             node_row(nodes[i], atl_subject_may(&subject, nodes[i]->acl_path, audit, 0), arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Adds the age of the data, the store's size and alarms, and the phase of the secret rotation. */
@@ -323,7 +323,7 @@ static void handle_status(struct config_service *config, struct atl_request *req
                              "the upgrade is not complete: new features and defaults wait until all nodes "
                              "run release " ATL_STORED_FORMAT_RELEASE " and are online");
         config_view_backup_jobs(config, &reply, arena);
-        atl_request_reply(request, &reply.base);
+        (void)atl_request_reply(request, &reply.base);
         return;
     }
     reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__StatusRow *, count + 1);
@@ -344,16 +344,16 @@ static void handle_status(struct config_service *config, struct atl_request *req
         reply.entry[reply.n_entry++] = row;
     }
     config_view_backup_jobs(config, &reply, arena);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void handle_warnings(struct config_service *config, struct atl_request *request,
                             const Atoll__Cluster__V1__ListWarningsRequest *)
 {
-    atl_request_reply(request,
-                      &config_warnings_collect(config_store_tree(config->store),
-                                               config_view_status(config->view), atl_request_arena(request))
-                           ->base);
+    (void)atl_request_reply(request, &config_warnings_collect(config_store_tree(config->store),
+                                                              config_view_status(config->view),
+                                                              atl_request_arena(request))
+                                          ->base);
 }
 
 static void handle_tasks(struct config_service *config, struct atl_request *request,
@@ -371,7 +371,7 @@ static void handle_tasks(struct config_service *config, struct atl_request *requ
     for (size_t i = 0; i < count; i++)
         if (all || atl_upid_owned_by(tasks[i]->owner, self))
             reply.entry[reply.n_entry++] = &tasks[i]->row;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 struct next_id_op { /* lives as long as the request */
@@ -409,7 +409,7 @@ static void choose_id(struct next_id_op *op)
     }
     if (op->searches > 0 && (op->searched == 0 || op->searched == reply.vmid)) {
         reply.has_vmid = 1;
-        atl_request_reply(op->request, &reply.base);
+        (void)atl_request_reply(op->request, &reply.base);
         return;
     }
     op->searched = op->searches++ == 0 ? reply.vmid : 0;

@@ -97,7 +97,7 @@ void config_handle_edit(struct config_service *config, struct atl_request *reque
     file.path = edit->path;
     pb_store_file_set_absent(&file, true);
     reply.file = &file;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* A transaction of one operation, with all that it points to. */

@@ -113,7 +113,7 @@ static void handle_get(struct config_service *config, struct atl_request *reques
     reply.objects = config_datacenter_objects(reply.options, arena);
     reply.allowed_tags = tags.items;
     reply.n_allowed_tags = tags.count;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void handle_get_login(struct config_service *config, struct atl_request *request,
@@ -126,7 +126,7 @@ static void handle_get_login(struct config_service *config, struct atl_request *
     auto reply = pb_cluster_login_options();
     reply.consent_text = options->consent_text;
     reply.language = options->language;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- changing --- */

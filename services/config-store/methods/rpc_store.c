@@ -58,7 +58,7 @@ void config_answer_file(struct config_service *config, struct atl_request *reque
     reply.file = new_file(atl_request_arena(request), file, tree->epoch, true);
     reply.has_age_ms = health.age_ms != 0;
     reply.age_ms = health.age_ms;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 struct get_op { /* lives as long as the request */
@@ -527,7 +527,7 @@ static void answer_txn(const struct config_store_result *result, void *user)
     pb_store_txn_reply_set_repeated_request(&reply, result->repeated);
     for (size_t i = 0; i < write_op->notes.count; i++)
         atl_request_warn(write_op->request, "%s", write_op->notes.items[i]);
-    atl_request_reply(write_op->request, &reply.base);
+    (void)atl_request_reply(write_op->request, &reply.base);
 }
 
 static bool attempt_txn(void *user)
@@ -601,7 +601,7 @@ ATL_HANDLERS(store_v1_Store, struct config_service, .Get_try = handle_get, .List
 static void handle_list_dangling(struct config_service *config, struct atl_request *request,
                                  const Atoll__Cluster__V1__ListDanglingRequest *in)
 {
-    atl_request_reply(
+    (void)atl_request_reply(
         request,
         &config_list_dangling(config_store_tree(config->store), in, atl_request_arena(request))->base);
 }

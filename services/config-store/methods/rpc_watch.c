@@ -61,7 +61,7 @@ static void answer_watch(const struct config_service *config, struct atl_request
     reply.n_file = count;
     pb_store_watch_reply_set_resync(&reply, resync);
     pb_store_watch_reply_set_frozen(&reply, config->watchers->frozen);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /*

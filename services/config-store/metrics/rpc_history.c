@@ -52,7 +52,7 @@ static void reply_graph(const struct read_op *op, const struct atl_process_end *
     config_history_write_image(end->output, end->output_size, &image);
     reply.image = image.data;
     reply.filename = atl_arena_format(atl_request_arena(op->request), "%s.png", op->name);
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void start_waiting(struct config_readers *readers);
@@ -69,9 +69,9 @@ static void on_read(const struct atl_process_end *end, void *user)
     else if (op->is_graph)
         reply_graph(op, end);
     else
-        atl_request_reply(op->request,
-                          config_history_parse_rows(atl_arena_strdup(arena, end->output), op->kind,
-                                                    atl_request_rpc(op->request)->output, arena));
+        (void)atl_request_reply(op->request,
+                                config_history_parse_rows(atl_arena_strdup(arena, end->output), op->kind,
+                                                          atl_request_rpc(op->request)->output, arena));
     start_waiting(readers);
 }
 

@@ -14,7 +14,7 @@ static void handle_export(struct config_metrics *metrics, struct atl_request *re
                                          .recent = &metrics->recent,
                                          .local_node = metrics->config->program->node,
                                          .now = atl_clock_wall_seconds()};
-    atl_request_reply(request, &config_export_build(&source, in, atl_request_arena(request))->base);
+    (void)atl_request_reply(request, &config_export_build(&source, in, atl_request_arena(request))->base);
 }
 
 static void handle_log(struct config_metrics *metrics, struct atl_request *request,
@@ -28,7 +28,7 @@ static void handle_log(struct config_metrics *metrics, struct atl_request *reque
     const Atoll__Metrics__V1__GetLogReply *reply = config_cluster_log_build(
         config_view_status(metrics->config->view), all ? NULL : self,
         params->has_max ? (size_t)params->max : LOG_DEFAULT, atl_request_arena(request));
-    atl_request_reply(request, &reply->base);
+    (void)atl_request_reply(request, &reply->base);
 }
 
 ATL_HANDLERS(metrics_v1_Metrics, struct config_metrics, .Export = handle_export,

@@ -91,7 +91,7 @@ static void answer_scrape(struct config_scrape_op *op)
     }
     auto reply = pb_metrics_get_prometheus_reply();
     pb_metrics_get_prometheus_reply_set_text(&reply, text.length > 0 ? text.data : "");
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 /* Without an answer, only the state of the service that should have answered is known. */

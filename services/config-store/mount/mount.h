@@ -6,8 +6,7 @@
 
 void config_serve_mount(struct config_service *config);
 /* Applies core/mount/guard.h to a transaction of config-fs. */
-ATL_MUST_CHECK enum atl_code config_mount_guard_txn(const struct config_service *config,
-                                                    struct config_txn *txn, struct atl_arena *arena,
-                                                    struct atl_error *err);
+enum atl_code config_mount_guard_txn(const struct config_service *config, struct config_txn *txn,
+                                     struct atl_arena *arena, struct atl_error *err);
 
 #endif

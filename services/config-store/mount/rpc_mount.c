@@ -61,7 +61,7 @@ static void answer_catch_up(enum atl_code code, const struct atl_error *, void *
     reply.node = atl_pb_borrow(list_members(op->config, arena));
     while (reply.node[reply.n_node] != NULL)
         reply.n_node++;
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void handle_catch_up(struct config_service *config, struct atl_request *request,
@@ -112,7 +112,7 @@ static void handle_status_file(struct config_service *config, struct atl_request
     config_status_file_write(&state, params->name, &text);
     auto reply = pb_store_status_file_reply();
     reply.content = (ProtobufCBinaryData){.data = (uint8_t *)text.data, .len = text.length};
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(store_v1_Mount, struct config_service, .CatchUp = handle_catch_up,

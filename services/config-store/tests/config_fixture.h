@@ -38,9 +38,9 @@ int config_fixture_stop(struct config_fixture *fixture, int signal);
 void config_fixture_done(struct config_fixture *fixture);
 
 /* One call; assertion may be NULL. The output lives in the fixture's arena. */
-ATL_MUST_CHECK enum atl_code config_fixture_call(struct config_fixture *fixture, struct atl_bus *from,
-                                                 const struct atl_rpc *rpc, const void *input,
-                                                 const struct atl_call_options *options,
-                                                 const void **ret_output, struct atl_error *err);
+enum atl_code config_fixture_call(struct config_fixture *fixture, struct atl_bus *from,
+                                  const struct atl_rpc *rpc, const void *input,
+                                  const struct atl_call_options *options, const void **ret_output,
+                                  struct atl_error *err);
 
 #endif

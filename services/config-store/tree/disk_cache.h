@@ -18,10 +18,9 @@ struct config_disk_cache;
  * ret_age  time since the copy was last known to be current; 0: there was no copy
  * Errors: ATL_E_IO; ATL_E_LIMIT another process holds the file.
  */
-ATL_MUST_CHECK enum atl_code config_disk_cache_open(struct atl_loop *loop, const char *state_dir,
-                                                    struct config_tree *tree,
-                                                    struct config_disk_cache **ret_cache, atl_ns *ret_age,
-                                                    struct atl_error *err);
+enum atl_code config_disk_cache_open(struct atl_loop *loop, const char *state_dir, struct config_tree *tree,
+                                     struct config_disk_cache **ret_cache, atl_ns *ret_age,
+                                     struct atl_error *err);
 /* Writes the remaining changes. */
 void config_disk_cache_close(struct config_disk_cache **cache);
 /* Schedules a changed path for the next batch. */

@@ -284,7 +284,7 @@ static void send_reply(const struct config_store_result *result, void *user)
     if (result->code != ATL_OK)
         atl_request_fail(edit->request, &result->error, NULL);
     else if (edit->reply != NULL)
-        atl_request_reply(edit->request, edit->reply);
+        (void)atl_request_reply(edit->request, edit->reply);
     else
         config_reply_nothing(edit->request);
 }

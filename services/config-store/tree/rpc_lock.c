@@ -47,7 +47,7 @@ static void answer_lock(struct config_service *config, struct atl_request *reque
     auto reply = pb_store_lock_reply();
     reply.revision = config_new_revision(arena, config_store_revision(config->store).epoch, number);
     reply.path = atl_arena_strdup(arena, path);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- acquiring ---------------------------------------------------------------------------------------- */
@@ -269,7 +269,7 @@ static bool is_lock_changed(const struct config_store_result *result, void *user
 static void answer_unlock(struct atl_request *request)
 {
     auto unlocked = pb_store_unlock_reply();
-    atl_request_reply(request, &unlocked.base);
+    (void)atl_request_reply(request, &unlocked.base);
 }
 
 static void on_changed(const struct config_store_result *result, void *user)

@@ -46,8 +46,8 @@ typedef void config_store_done_fn(const struct config_store_result *result, void
  * the disk cache until the backend delivers a tree.
  * Errors: ATL_E_IO; ATL_E_LIMIT in use by another process; ATL_E_UNAVAILABLE no tree in time.
  */
-ATL_MUST_CHECK enum atl_code config_store_open(const struct config_store_options *options,
-                                               struct config_store **ret_store, struct atl_error *err);
+enum atl_code config_store_open(const struct config_store_options *options, struct config_store **ret_store,
+                                struct atl_error *err);
 /* Commits the queued transactions without calling their callbacks. */
 void config_store_close(struct config_store **store);
 
@@ -91,11 +91,10 @@ void config_store_health(const struct config_store *store, struct config_store_h
  * Sets the etcd endpoints: comma-separated ADDRESS:PORT. No effect with a local backend.
  * Errors: ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code config_store_set_members(struct config_store *store, const char *endpoints,
-                                                      struct atl_error *err);
+enum atl_code config_store_set_members(struct config_store *store, const char *endpoints,
+                                       struct atl_error *err);
 /* Reloads the key file for priv/. No effect with a local backend. Errors: ATL_E_IO, ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_store_rekey(struct config_store *store, const char *path,
-                                                struct atl_error *err);
+enum atl_code config_store_rekey(struct config_store *store, const char *path, struct atl_error *err);
 /* Returns the queue that serialises changes of user.cfg. NULL with a local backend, which needs none. */
 struct config_change_queue *config_store_change_queue(const struct config_store *store);
 /* Sets corosync's quorum state. Without a quorum, changes fail immediately. Only for a shared backend. */

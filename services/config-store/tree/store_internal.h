@@ -64,9 +64,8 @@ char *config_store_note_of(const struct config_store *store, const struct config
 void config_store_notify(struct config_store *store);
 
 /* store_shared.c */
-ATL_MUST_CHECK enum atl_code config_shared_open(struct config_store *store,
-                                                const struct config_store_options *options,
-                                                struct atl_error *err);
+enum atl_code config_shared_open(struct config_store *store, const struct config_store_options *options,
+                                 struct atl_error *err);
 void config_shared_close(struct config_store *store);
 void config_shared_txn(struct config_store *store, const struct config_txn *txn, const uint8_t *request_id,
                        config_store_done_fn *fn, void *user);

@@ -26,7 +26,7 @@ static void on_passed_reply(const struct atl_reply *reply, void *user)
         pb_bus_oneshot_answer_set_text(&answer, error.text);
         pb_bus_oneshot_answer_set_coding(&answer, error.coding);
     }
-    atl_request_reply(request, &answer.base);
+    (void)atl_request_reply(request, &answer.base);
 }
 
 static enum atl_code pass_call(struct config_service *config, struct atl_request *request,

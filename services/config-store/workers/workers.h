@@ -13,9 +13,8 @@ void config_workers_free(struct config_workers **workers);
 bool config_worker_facts_of(const struct config_service *config, struct atl_request *request,
                             struct config_worker_facts *ret_facts);
 /* Refuses a transaction by which a worker would gain the rights of another user. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code config_workers_guard_txn(const struct config_service *config,
-                                                      struct atl_request *request,
-                                                      const struct config_txn *txn, struct atl_error *err);
+enum atl_code config_workers_guard_txn(const struct config_service *config, struct atl_request *request,
+                                       const struct config_txn *txn, struct atl_error *err);
 void config_serve_workers(struct config_service *config);
 
 #endif

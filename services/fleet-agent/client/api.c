@@ -53,8 +53,8 @@ static void record_change(const struct atl_client *client, const struct atl_rpc 
                                        .user = client->user ?: "root@pam",
                                        .address = "fleet",
                                        .result = code == ATL_OK ? "ok" : failure};
-    (void)!atl_oneshot_call(client->link, &atl_rpc_access_v1_Audit_AddAuditEntry,
-                            &atl_audit_entry(&change, client->arena)->base, NULL, NULL);
+    (void)atl_oneshot_call(client->link, &atl_rpc_access_v1_Audit_AddAuditEntry,
+                           &atl_audit_entry(&change, client->arena)->base, NULL, NULL);
 }
 
 static enum atl_code call_and_record(const struct atl_client *client, const struct atl_rpc *rpc,

@@ -13,7 +13,7 @@ ATL_ONESHOT_DECLARE(fleet_v1_Fleets);
  * the block, and then frees it. Use it in each loop that may last long.
  */
 #define FLEET_SCOPE(call)                                                                                    \
-    ATL_CLEANUP(fleet_scope_leave) ATL_UNUSED struct fleet_scope scope = fleet_scope_enter(call)
+    [[maybe_unused]] ATL_CLEANUP(fleet_scope_leave) struct fleet_scope scope = fleet_scope_enter(call)
 struct fleet_scope {
     struct atl_oneshot *call;
     struct atl_arena *outer_arena;
@@ -42,8 +42,8 @@ struct atl_guest_ref fleet_guest_ref(const struct fleet_guest *guest);
 /* Returns the path of its file in the tree. */
 const char *fleet_guest_path(const struct fleet_guest *guest, struct atl_arena *arena);
 /* Starts the action, and waits for its task. */
-ATL_MUST_CHECK enum atl_code fleet_guest_run(struct fleet_api api, const struct fleet_guest *guest,
-                                             enum atl_guest_action action, struct atl_error *err);
+enum atl_code fleet_guest_run(struct fleet_api api, const struct fleet_guest *guest,
+                              enum atl_guest_action action, struct atl_error *err);
 /* Asks the guest's node. record->vmid may be 0. guest->node is tried first. ret_config may be NULL. */
 void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Record *record,
                          struct fleet_guest *guest, struct atl_guest_config *ret_config);
@@ -52,21 +52,19 @@ void fleet_guest_set_status(struct fleet_guest *guest, const char *status, const
                             const char *lock, const char *ha_state);
 
 /* These four call the guest agent of a VM. */
-ATL_MUST_CHECK enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *guest,
-                                              struct atl_error *err);
+enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *guest, struct atl_error *err);
 /* command has the program and two arguments. input may be NULL. */
-ATL_MUST_CHECK enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *guest,
-                                              const char *const command[3], const char *input,
-                                              int64_t *ret_pid, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code fleet_agent_read_process(
-    struct fleet_api api, const struct fleet_guest *guest, int64_t pid,
-    const Atoll__Qemu__V1__AgentExecStatusReply **ret_process, struct atl_error *err);
+enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *guest,
+                               const char *const command[3], const char *input, int64_t *ret_pid,
+                               struct atl_error *err);
+enum atl_code fleet_agent_read_process(struct fleet_api api, const struct fleet_guest *guest, int64_t pid,
+                                       const Atoll__Qemu__V1__AgentExecStatusReply **ret_process,
+                                       struct atl_error *err);
 /* Runs a command with /bin/sh. Errors: also ATL_E_STATE it has failed, or has not ended within the limit. */
-ATL_MUST_CHECK enum atl_code fleet_agent_test(struct fleet_api api, const struct fleet_guest *guest,
-                                              const char *command, atl_ns limit, struct atl_error *err);
+enum atl_code fleet_agent_test(struct fleet_api api, const struct fleet_guest *guest, const char *command,
+                               atl_ns limit, struct atl_error *err);
 
 /* Waits as atl_client_wait_task() does, without patience. A stop leaves the other task running. */
-ATL_MUST_CHECK enum atl_code fleet_task_wait(struct atl_oneshot *call, const char *upid,
-                                             struct atl_error *err);
+enum atl_code fleet_task_wait(struct atl_oneshot *call, const char *upid, struct atl_error *err);
 
 #endif

@@ -39,15 +39,14 @@ struct fleet_kind {
 
 /* Stores the fields of the record that belong to the job. Errors: ATL_E_CANCELLED another job has the member.
  */
-ATL_MUST_CHECK enum atl_code fleet_job_save(struct fleet_job *job, struct atl_error *err);
+enum atl_code fleet_job_save(struct fleet_job *job, struct atl_error *err);
 /* Reads the record, applies `change` and stores it, again after a conflict. It deletes the record if `change`
  * is NULL. */
-ATL_MUST_CHECK enum atl_code fleet_job_change(struct fleet_job *job,
-                                              bool (*change)(Atoll__Fleet__V1__Record *record,
-                                                             const void *user),
-                                              const void *user, struct atl_error *err);
+enum atl_code fleet_job_change(struct fleet_job *job,
+                               bool (*change)(Atoll__Fleet__V1__Record *record, const void *user),
+                               const void *user, struct atl_error *err);
 /* For long steps. Errors: ATL_E_CANCELLED the task was stopped, the phase has changed, or another job has the
  * member. */
-ATL_MUST_CHECK enum atl_code fleet_job_check(const struct fleet_job *job, struct atl_error *err);
+enum atl_code fleet_job_check(const struct fleet_job *job, struct atl_error *err);
 
 #endif

@@ -10,8 +10,7 @@ ATL_ONESHOT_DECLARE(desktop_v1_Desktops);
 extern const struct fleet_kind fleet_desktop_kind;
 
 /* Retires a fresh desktop. The actor shuts a personal one down, or hibernates it. */
-ATL_MUST_CHECK enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *fleet,
-                                                   struct fleet_member *member, bool hibernates,
-                                                   struct atl_error *err);
+enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *fleet,
+                                    struct fleet_member *member, bool hibernates, struct atl_error *err);
 
 #endif

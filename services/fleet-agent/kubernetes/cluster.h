@@ -45,16 +45,13 @@ extern const struct atl_collection fleet_kube_collection;
 char *fleet_kube_keys_path(const char *name, struct atl_arena *arena);
 
 /* Set `call` before. Reads the inventory, the versions and the file of all clusters. */
-ATL_MUST_CHECK enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err);
+enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err);
 /* Selects one cluster of that file. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code fleet_kube_load(struct fleet_kube *kube, const char *name,
-                                             struct atl_error *err);
+enum atl_code fleet_kube_load(struct fleet_kube *kube, const char *name, struct atl_error *err);
 /* Does both. Errors: also ATL_E_STATE the cluster is being deleted. */
-ATL_MUST_CHECK enum atl_code fleet_kube_open(struct fleet_kube *kube, const char *name,
-                                             struct atl_error *err);
+enum atl_code fleet_kube_open(struct fleet_kube *kube, const char *name, struct atl_error *err);
 /* Commits the file of the clusters together with txn, which may be NULL. */
-ATL_MUST_CHECK enum atl_code fleet_kube_commit(struct fleet_kube *kube, struct atl_txn *txn,
-                                               struct atl_error *err);
+enum atl_code fleet_kube_commit(struct fleet_kube *kube, struct atl_txn *txn, struct atl_error *err);
 
 bool fleet_kube_is_control(const struct fleet_kube *kube, const struct fleet_member *member);
 bool fleet_kube_has_joined(const struct fleet_member *member);
@@ -65,12 +62,11 @@ const Atoll__Kubernetes__V1__NodeHealth *fleet_kube_health_of(const struct fleet
 /* --- versions.c --- */
 
 /* The list has at least one entry. */
-ATL_MUST_CHECK enum atl_code fleet_kube_read_versions(struct atl_oneshot *call,
-                                                      Atoll__Kubernetes__V1__VersionList **ret_list,
-                                                      struct atl_error *err);
+enum atl_code fleet_kube_read_versions(struct atl_oneshot *call,
+                                       Atoll__Kubernetes__V1__VersionList **ret_list, struct atl_error *err);
 /* Warns of a series that has ended or never ran. Errors: ATL_E_INVALID its minor version is not offered. */
-ATL_MUST_CHECK enum atl_code fleet_kube_check_version(const struct fleet_kube *kube, const char *version,
-                                                      struct atl_error *err);
+enum atl_code fleet_kube_check_version(const struct fleet_kube *kube, const char *version,
+                                       struct atl_error *err);
 
 /* --- guest.c --- */
 
@@ -89,8 +85,8 @@ struct fleet_kube_step {
 };
 
 /* Errors: ATL_E_STATE the step has failed, with its last lines; ATL_E_UNAVAILABLE the guest is silent. */
-ATL_MUST_CHECK enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_step step,
-                                            struct atl_error *err);
+enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_step step,
+                             struct atl_error *err);
 #define FLEET_KUBE_RUN(kube, err, step, what, ...)                                                           \
     fleet_kube_run(kube, (struct fleet_kube_step){.name = (step), .text = (what), __VA_ARGS__}, err)
 
@@ -98,34 +94,32 @@ ATL_MUST_CHECK enum atl_code fleet_kube_run(const struct fleet_kube *kube, struc
 
 /* Sets `health`, `census` and `speaker`. Errors: ATL_E_UNAVAILABLE no control node answers, besides that of
  * the job. */
-ATL_MUST_CHECK enum atl_code fleet_kube_survey(struct fleet_kube *kube, struct atl_error *err);
+enum atl_code fleet_kube_survey(struct fleet_kube *kube, struct atl_error *err);
 /* Stores a new survey, so that the end of a task shows its result. */
-ATL_MUST_CHECK enum atl_code fleet_kube_refresh(struct atl_oneshot *call, const char *name,
-                                                struct atl_error *err);
+enum atl_code fleet_kube_refresh(struct atl_oneshot *call, const char *name, struct atl_error *err);
 enum atl_code fleet_kube_inspect(struct fleet_inventory *inventory, struct fleet *fleet,
                                  struct atl_error *err);
 
 /* --- network.c --- */
 
 /* Checks the network of a new cluster, or creates the default one. */
-ATL_MUST_CHECK enum atl_code fleet_kube_choose_network(struct fleet_kube *kube, struct atl_error *err);
+enum atl_code fleet_kube_choose_network(struct fleet_kube *kube, struct atl_error *err);
 /* Reserves the address of the API, and chooses it if the cluster has none. */
-ATL_MUST_CHECK enum atl_code fleet_kube_reserve_address(struct fleet_kube *kube, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code fleet_kube_release_address(const struct fleet_kube *kube, struct atl_error *err);
+enum atl_code fleet_kube_reserve_address(struct fleet_kube *kube, struct atl_error *err);
+enum atl_code fleet_kube_release_address(const struct fleet_kube *kube, struct atl_error *err);
 /* In a zone without DHCP, gives the guest a fixed address. Errors: ATL_E_UNAVAILABLE call it again. */
-ATL_MUST_CHECK enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube,
-                                                    const struct fleet_guest *guest, struct atl_error *err);
+enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube, const struct fleet_guest *guest,
+                                     struct atl_error *err);
 
 /* --- task_upgrade.c --- */
 
 /* Errors: ATL_E_STATE the task of an upgrade runs. */
-ATL_MUST_CHECK enum atl_code fleet_kube_require_no_upgrade(const struct fleet_kube *kube,
-                                                           struct atl_error *err);
+enum atl_code fleet_kube_require_no_upgrade(const struct fleet_kube *kube, struct atl_error *err);
 
 /* --- task_volumes.c. These do nothing in a cluster without a token. --- */
 
-ATL_MUST_CHECK enum atl_code fleet_kube_grant(const struct fleet_kube *kube, const char *folder,
-                                              const char *name, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code fleet_kube_delete_token(const struct fleet_kube *kube, struct atl_error *err);
+enum atl_code fleet_kube_grant(const struct fleet_kube *kube, const char *folder, const char *name,
+                               struct atl_error *err);
+enum atl_code fleet_kube_delete_token(const struct fleet_kube *kube, struct atl_error *err);
 
 #endif

@@ -27,8 +27,8 @@ Atoll__Ha__V1__Resource *crm_resource(const struct atl_objects *config, const ch
 bool crm_rules_forget(struct atl_objects *rules, const char *sid);
 
 /* Checks that a rule has exactly the settings that its type needs. Errors name the parameter. */
-ATL_MUST_CHECK enum atl_code crm_rule_complete(const Atoll__Ha__V1__Rule *rule, struct atl_errors *errors,
-                                               struct atl_error *err);
+enum atl_code crm_rule_complete(const Atoll__Ha__V1__Rule *rule, struct atl_errors *errors,
+                                struct atl_error *err);
 
 /* True if a list such as "vm:100,ct:101" contains the word. */
 bool crm_list_has(const char *list, const char *word);

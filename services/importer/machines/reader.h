@@ -25,7 +25,7 @@ struct importer_reader {
 };
 
 /* Writes the result and ends the process. */
-ATL_NORETURN void importer_reader_exit(struct importer_reader *reader, const struct atl_error *error);
+[[noreturn]] void importer_reader_exit(struct importer_reader *reader, const struct atl_error *error);
 
 /* --- requests (http.c) --- */
 
@@ -43,14 +43,13 @@ struct importer_reader_request {
 /*
  * Sends a request, and repeats it while the server is busy. Any other status is a success. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code importer_reader_send(struct importer_reader *reader,
-                                                  struct importer_reader_request *request,
-                                                  struct atl_error *err);
+enum atl_code importer_reader_send(struct importer_reader *reader, struct importer_reader_request *request,
+                                   struct atl_error *err);
 
 /* --- the session (session.c). These log in when they have to. Errors: ATL_E_DENIED for a login; ATL_E_IO.
  * --- */
 
-ATL_MUST_CHECK enum atl_code importer_reader_login(struct importer_reader *reader, struct atl_error *err);
+enum atl_code importer_reader_login(struct importer_reader *reader, struct atl_error *err);
 void importer_reader_logout(struct importer_reader *reader);
 
 struct importer_reader_query {
@@ -59,18 +58,15 @@ struct importer_reader_query {
     const char *const *paths;
 };
 /* Adds the objects of a type with their properties. */
-ATL_MUST_CHECK enum atl_code importer_reader_retrieve(struct importer_reader *reader,
-                                                      const struct importer_reader_query *query,
-                                                      struct importer_soap_objects *objects,
-                                                      struct atl_error *err);
+enum atl_code importer_reader_retrieve(struct importer_reader *reader,
+                                       const struct importer_reader_query *query,
+                                       struct importer_soap_objects *objects, struct atl_error *err);
 /*
  * Reads a range of a file; it fills in the request's path. On success, the status is 200 or 206.
  * Errors: also ATL_E_ABSENT, ATL_E_STATE.
  */
-ATL_MUST_CHECK enum atl_code importer_reader_get(struct importer_reader *reader,
-                                                 const Atoll__Storage__V1__EsxiFile *file,
-                                                 struct importer_reader_request *request,
-                                                 struct atl_error *err);
+enum atl_code importer_reader_get(struct importer_reader *reader, const Atoll__Storage__V1__EsxiFile *file,
+                                  struct importer_reader_request *request, struct atl_error *err);
 
 /* --- disks (disk.c) --- */
 
@@ -81,22 +77,20 @@ struct importer_reader_disk {
 };
 
 /* Reads the descriptor, which a running machine does not lock. */
-ATL_MUST_CHECK enum atl_code importer_reader_open_disk(struct importer_reader *reader,
-                                                       const Atoll__Storage__V1__EsxiFile *file,
-                                                       struct importer_reader_disk *ret_disk,
-                                                       struct atl_error *err);
+enum atl_code importer_reader_open_disk(struct importer_reader *reader,
+                                        const Atoll__Storage__V1__EsxiFile *file,
+                                        struct importer_reader_disk *ret_disk, struct atl_error *err);
 /* Replaces the content of `data` with exactly these bytes of the disk. */
-ATL_MUST_CHECK enum atl_code importer_reader_read_disk(struct importer_reader *reader,
-                                                       const struct importer_reader_disk *disk,
-                                                       uint64_t offset, size_t size, struct atl_buf *data,
-                                                       struct atl_error *err);
+enum atl_code importer_reader_read_disk(struct importer_reader *reader,
+                                        const struct importer_reader_disk *disk, uint64_t offset, size_t size,
+                                        struct atl_buf *data, struct atl_error *err);
 
 /*
  * Fails if a disk of the job belongs to a machine that is not powered off (inventory.c). A host locks only
  * the disks of a running machine, and those of a suspended one lack what is in its memory. Errors:
  * ATL_E_STATE.
  */
-ATL_MUST_CHECK enum atl_code importer_reader_check_off(struct importer_reader *reader, struct atl_error *err);
+enum atl_code importer_reader_check_off(struct importer_reader *reader, struct atl_error *err);
 
 /* --- the verbs; see ReaderJob in import.proto --- */
 

@@ -49,7 +49,7 @@ static void end_session(struct importer_reader *reader)
     if (reader->logged_in_at == 0)
         return;
     reader->logged_in_at = 0;
-    (void)!call(reader, &soap, &response, NULL); /* the session also expires */
+    (void)call(reader, &soap, &response, NULL); /* the session also expires */
     atl_http_client_forget_cookies(reader->client);
 }
 

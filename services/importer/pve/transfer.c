@@ -35,8 +35,8 @@ void importer_transfer_close(struct importer_worker *worker)
     remove_storage(&worker->here);
     auto request = pb_access_delete_user_request();
     pb_access_delete_user_request_set_userid(&request, ACCOUNT);
-    (void)!ATL_CALL(&worker->here.client, access_v1_Access_DeleteUser, &request, NULL,
-                    NULL); /* it may not exist */
+    (void)ATL_CALL(&worker->here.client, access_v1_Access_DeleteUser, &request, NULL,
+                   NULL); /* it may not exist */
 }
 
 /* Creates the account and its token. The account can reach only one namespace of the store. */

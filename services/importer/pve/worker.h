@@ -56,8 +56,8 @@ importer_worker_fn importer_worker_load_tree;
 /* Stores worker->changes in their order. Errors: ATL_E_CONFLICT somebody else has changed one of the files.
  */
 importer_worker_fn importer_worker_store_changes;
-ATL_MUST_CHECK enum atl_code importer_worker_send(struct importer_worker *worker, const struct atl_txn *txn,
-                                                  struct atl_error *err);
+enum atl_code importer_worker_send(struct importer_worker *worker, const struct atl_txn *txn,
+                                   struct atl_error *err);
 
 /* --- api.c --- */
 
@@ -66,19 +66,19 @@ void importer_side_init(struct importer_side *side, struct importer_worker *work
  * Calls a method. If that starts a task, it copies its log, waits for it, and passes a stop on. ATL_REQUEST()
  * gives rpc and input.
  */
-ATL_MUST_CHECK enum atl_code importer_side_run(const struct importer_side *side, const struct atl_rpc *rpc,
-                                               const ProtobufCMessage *input, struct atl_error *err);
+enum atl_code importer_side_run(const struct importer_side *side, const struct atl_rpc *rpc,
+                                const ProtobufCMessage *input, struct atl_error *err);
 /* Reads the source's version once. *ret_version is in the arena. Errors: those of atl_peer_call_method(). */
-ATL_MUST_CHECK enum atl_code importer_read_version(struct atl_peer *peer, struct atl_arena *arena,
-                                                   const char **ret_version, struct atl_error *err);
+enum atl_code importer_read_version(struct atl_peer *peer, struct atl_arena *arena, const char **ret_version,
+                                    struct atl_error *err);
 /* The `get` function of struct importer_remote. `user` is the worker. */
 enum atl_code importer_worker_get_source(void *user, const char *path, json_object **ret_data,
                                          struct atl_error *err);
 
 /* --- facts.c --- */
 
-ATL_MUST_CHECK enum atl_code importer_worker_list_nodes(struct importer_worker *worker,
-                                                        struct atl_list *names, struct atl_error *err);
+enum atl_code importer_worker_list_nodes(struct importer_worker *worker, struct atl_list *names,
+                                         struct atl_error *err);
 /* The `list` function of struct importer_input. `user` is the worker. */
 enum atl_code importer_worker_list_fact(void *user, const struct importer_fact_query *query,
                                         struct atl_list *names, struct atl_error *err);
@@ -86,20 +86,19 @@ enum atl_code importer_worker_list_fact(void *user, const struct importer_fact_q
 /* --- start_checks.c --- */
 
 /* Adds the findings of the checks of a start to the report. Errors: those of importer_worker_go_on(). */
-ATL_MUST_CHECK enum atl_code importer_worker_check_starts(struct importer_worker *worker,
-                                                          struct importer_import *import, bool is_stored,
-                                                          struct atl_error *err);
+enum atl_code importer_worker_check_starts(struct importer_worker *worker, struct importer_import *import,
+                                           bool is_stored, struct atl_error *err);
 
 /* --- transfer.c and move.c --- */
 
 /* Adds the storage ATL_IMPORT_STORAGE to both clusters, for a backup store of this node. */
-ATL_MUST_CHECK enum atl_code importer_transfer_open(struct importer_worker *worker, const char *store,
-                                                    struct atl_error *err);
+enum atl_code importer_transfer_open(struct importer_worker *worker, const char *store,
+                                     struct atl_error *err);
 /* Removes that storage and its account, also after an interrupted run. */
 void importer_transfer_close(struct importer_worker *worker);
 /* Returns the guest's newest backup on that storage, in the worker's arena, or NULL. */
-ATL_MUST_CHECK enum atl_code importer_transfer_find(struct importer_worker *worker, uint32_t vmid,
-                                                    const char **ret_volid, struct atl_error *err);
+enum atl_code importer_transfer_find(struct importer_worker *worker, uint32_t vmid, const char **ret_volid,
+                                     struct atl_error *err);
 void importer_transfer_forget(struct importer_worker *worker, uint32_t vmid);
 
 /* Returns true unless the source says that the guest is stopped. */
@@ -107,7 +106,7 @@ bool importer_runs_on_source(struct importer_worker *worker, const struct import
 /*
  * Moves one guest here. After a failure, the guest is on the source as before, unless the log says otherwise.
  */
-ATL_MUST_CHECK enum atl_code importer_worker_move(struct importer_worker *worker,
-                                                  const struct importer_move *move, struct atl_error *err);
+enum atl_code importer_worker_move(struct importer_worker *worker, const struct importer_move *move,
+                                   struct atl_error *err);
 
 #endif

@@ -19,35 +19,31 @@ struct node_acme {
 };
 
 /* Fetches the account's directory. Errors: ATL_E_UNAVAILABLE. */
-ATL_MUST_CHECK enum atl_code node_acme_open(struct atl_oneshot *call,
-                                            Atoll__Certificate__V1__Account *account,
-                                            struct node_acme *ret_acme, struct atl_error *err);
+enum atl_code node_acme_open(struct atl_oneshot *call, Atoll__Certificate__V1__Account *account,
+                             struct node_acme *ret_acme, struct atl_error *err);
 /*
  * Sends a signed request. The payload "" only reads the resource, and a NULL url fails.
  * Errors: ATL_E_UNAVAILABLE; ATL_E_STATE, with the server's message.
  */
-ATL_MUST_CHECK enum atl_code node_acme_post(struct node_acme *acme, const char *url, const char *payload,
-                                            struct node_response *ret_response, struct atl_error *err);
+enum atl_code node_acme_post(struct node_acme *acme, const char *url, const char *payload,
+                             struct node_response *ret_response, struct atl_error *err);
 /*
  * Polls an ACME order or authorization until it has the wanted status.
  * Errors: ATL_E_STATE it has become invalid; ATL_E_DEADLINE.
  */
-ATL_MUST_CHECK enum atl_code node_acme_wait(struct node_acme *acme, const char *url, const char *status,
-                                            char **ret_body, struct atl_error *err);
+enum atl_code node_acme_wait(struct node_acme *acme, const char *url, const char *status, char **ret_body,
+                             struct atl_error *err);
 /* Returns a string member of a JSON object, or NULL. */
 char *node_json_text(struct atl_oneshot *call, const char *json, const char *key);
 
 /* --- accounts.c, plugins.c --- */
 
 /* Reads an ACME account from the tree. Errors: ATL_E_ABSENT; ATL_E_STATE its file is damaged. */
-ATL_MUST_CHECK enum atl_code node_read_account(struct atl_oneshot *call, const char *name,
-                                               struct atl_file *ret_file,
-                                               Atoll__Certificate__V1__Account **ret_account,
-                                               struct atl_error *err);
+enum atl_code node_read_account(struct atl_oneshot *call, const char *name, struct atl_file *ret_file,
+                                Atoll__Certificate__V1__Account **ret_account, struct atl_error *err);
 /* Reads and checks an ACME plugin. Errors: ATL_E_STATE this node cannot use it. */
-ATL_MUST_CHECK enum atl_code node_read_plugin(struct atl_oneshot *call, const char *id,
-                                              const Atoll__Certificate__V1__Plugin **ret_plugin,
-                                              struct atl_error *err);
+enum atl_code node_read_plugin(struct atl_oneshot *call, const char *id,
+                               const Atoll__Certificate__V1__Plugin **ret_plugin, struct atl_error *err);
 
 /* --- http01.c, dns01.c --- */
 
@@ -59,7 +55,7 @@ struct node_responder {
     bool has_ended;
 };
 /* Answers one path on port 80, in a process without privileges. */
-ATL_MUST_CHECK enum atl_code node_start_responder(struct node_responder *responder, struct atl_error *err);
+enum atl_code node_start_responder(struct node_responder *responder, struct atl_error *err);
 void node_stop_responder(struct node_responder *responder);
 
 /* --- dns_scripts.c --- */
@@ -75,9 +71,8 @@ struct atl_list node_list_dns_apis(struct atl_oneshot *call);
 
 /* --- dns01.c --- */
 
-ATL_MUST_CHECK enum atl_code node_change_record(struct atl_oneshot *call,
-                                                const Atoll__Certificate__V1__PluginSettings *plugin,
-                                                bool adds, const char *record, const char *value,
-                                                struct atl_error *err);
+enum atl_code node_change_record(struct atl_oneshot *call,
+                                 const Atoll__Certificate__V1__PluginSettings *plugin, bool adds,
+                                 const char *record, const char *value, struct atl_error *err);
 
 #endif

@@ -21,10 +21,9 @@ struct node_domain {
 constexpr int NODE_DOMAINS_MAX = 100;
 
 /* Lists the names of a node's certificate in lower case. Errors: ATL_E_STATE none, too many, or one twice. */
-ATL_MUST_CHECK enum atl_code node_list_domains(const Atoll__Node__V1__NodeConfig *config,
-                                               struct atl_arena *arena,
-                                               struct node_domain domains[NODE_DOMAINS_MAX],
-                                               size_t *ret_count, struct atl_error *err);
+enum atl_code node_list_domains(const Atoll__Node__V1__NodeConfig *config, struct atl_arena *arena,
+                                struct node_domain domains[NODE_DOMAINS_MAX], size_t *ret_count,
+                                struct atl_error *err);
 /* Returns the name of the TXT record for dns-01. */
 char *node_name_record(const struct node_domain *domain, struct atl_arena *arena);
 
@@ -32,12 +31,12 @@ char *node_name_record(const struct node_domain *domain, struct atl_arena *arena
  * Parses the `data` of a plugin into KEY=value items. `data` may be NULL.
  * Errors: ATL_E_INVALID; the message shows no values.
  */
-ATL_MUST_CHECK enum atl_code node_parse_variables(const char *data, struct atl_arena *arena,
-                                                  struct atl_list *ret_variables, struct atl_error *err);
+enum atl_code node_parse_variables(const char *data, struct atl_arena *arena, struct atl_list *ret_variables,
+                                   struct atl_error *err);
 /* Returns the input of nsupdate(1) that adds or deletes the record. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code node_write_update(const struct atl_list *variables, bool adds,
-                                               const char *record, const char *value, struct atl_arena *arena,
-                                               char **ret_text, struct atl_error *err);
+enum atl_code node_write_update(const struct atl_list *variables, bool adds, const char *record,
+                                const char *value, struct atl_arena *arena, char **ret_text,
+                                struct atl_error *err);
 
 /*
  * Returns the details of an ACME problem document and its subproblems, or NULL. `body` may also be an ACME

@@ -16,17 +16,15 @@
 extern const struct atl_collection node_entry_collection;
 
 /* Parses both files, adds the missing built-in entries, and sets each entry's origin. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code node_parse_entries(const char *text, const char *private_text,
-                                                struct atl_arena *arena, struct atl_objects *ret_entries,
-                                                struct atl_error *err);
+enum atl_code node_parse_entries(const char *text, const char *private_text, struct atl_arena *arena,
+                                 struct atl_objects *ret_entries, struct atl_error *err);
 /* Returns the texts of both files. It changes `entries`: their secrets move to the private text. */
 void node_format_entries(struct atl_objects *entries, struct atl_arena *arena, char **ret_text,
                          char **ret_private_text);
 
 /* Checks what the contract cannot: required settings, templates, rules and targets. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code node_check_entry(const struct atl_objects *entries,
-                                              const Atoll__Notification__V1__Entry *entry,
-                                              struct atl_arena *arena, struct atl_error *err);
+enum atl_code node_check_entry(const struct atl_objects *entries, const Atoll__Notification__V1__Entry *entry,
+                               struct atl_arena *arena, struct atl_error *err);
 /* Removes passwords and tokens, and the values of secrets. */
 void node_hide_secrets(Atoll__Notification__V1__Entry *entry, struct atl_arena *arena);
 /*

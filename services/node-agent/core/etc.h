@@ -10,9 +10,8 @@
  * new one must too, and not only to loopback if the old text had another address.
  * Errors: ATL_E_INVALID for "data", with the line number.
  */
-ATL_MUST_CHECK enum atl_code node_check_hosts(const char *text, const char *old_text, const char *node,
-                                              struct atl_arena *arena, char **ret_text,
-                                              struct atl_error *err);
+enum atl_code node_check_hosts(const char *text, const char *old_text, const char *node,
+                               struct atl_arena *arena, char **ret_text, struct atl_error *err);
 
 /* Replaces the search domains and the servers of a resolv.conf, and keeps its other lines. servers: separated
  * by blanks. */

@@ -33,9 +33,8 @@ struct node_webhook {
  * Builds the HTTP request of a webhook. Fails with ATL_E_INVALID if a setting is malformed, whatever the
  * message.
  */
-ATL_MUST_CHECK enum atl_code node_write_webhook(const Atoll__Notification__V1__Entry *target,
-                                                const Atoll__Notification__V1__Message *message,
-                                                struct atl_arena *arena, struct node_webhook *ret_webhook,
-                                                struct atl_error *err);
+enum atl_code node_write_webhook(const Atoll__Notification__V1__Entry *target,
+                                 const Atoll__Notification__V1__Message *message, struct atl_arena *arena,
+                                 struct node_webhook *ret_webhook, struct atl_error *err);
 
 #endif

@@ -9,9 +9,9 @@
  * Tells whether the matcher matches the message. local_time is the message's time plus the offset of the
  * node's time zone. Fails with ATL_E_INVALID if a rule is malformed, whatever the message.
  */
-ATL_MUST_CHECK enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
-                                        const Atoll__Notification__V1__Message *message, int64_t local_time,
-                                        bool *ret_matches, struct atl_error *err);
+enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
+                         const Atoll__Notification__V1__Message *message, int64_t local_time,
+                         bool *ret_matches, struct atl_error *err);
 
 /* Describes the rules of a valid matcher that no message can fulfil, alone or together. */
 struct atl_list node_find_matcher_flaws(const Atoll__Notification__V1__Entry *matcher,

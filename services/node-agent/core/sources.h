@@ -26,8 +26,8 @@ struct node_sources {
  * Parses a list of repositories, and masks the logins in its URIs. Errors: ATL_E_INVALID, with the line
  * number.
  */
-ATL_MUST_CHECK enum atl_code node_parse_sources(const char *text, bool is_deb822, struct atl_arena *arena,
-                                                struct node_sources *ret_sources, struct atl_error *err);
+enum atl_code node_parse_sources(const char *text, bool is_deb822, struct atl_arena *arena,
+                                 struct node_sources *ret_sources, struct atl_error *err);
 /* Returns the file with one entry enabled or disabled. All other lines stay. */
 char *node_switch_source(const struct node_sources *sources, size_t index, bool is_enabled,
                          struct atl_arena *arena);

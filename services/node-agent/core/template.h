@@ -35,15 +35,13 @@ const char *node_find_field(const Atoll__Notification__V1__Message *message, con
 char *node_read_body(const Atoll__Notification__V1__Message *message, struct atl_arena *arena);
 
 /* Reads items name=NAME,value=BASE64. A missing value is NULL. Errors: ATL_E_INVALID for the field. */
-ATL_MUST_CHECK enum atl_code node_parse_pairs(char *const *items, size_t count, const char *field,
-                                              struct atl_arena *arena, struct node_pairs *ret_pairs,
-                                              struct atl_error *err);
+enum atl_code node_parse_pairs(char *const *items, size_t count, const char *field, struct atl_arena *arena,
+                               struct node_pairs *ret_pairs, struct atl_error *err);
 
 /*
  * Fills in a template. Errors: ATL_E_INVALID; they depend only on the template and the names of the secrets.
  */
-ATL_MUST_CHECK enum atl_code node_render(const char *template, const struct node_values *values,
-                                         enum node_context context, struct atl_arena *arena, char **ret_text,
-                                         struct atl_error *err);
+enum atl_code node_render(const char *template, const struct node_values *values, enum node_context context,
+                          struct atl_arena *arena, char **ret_text, struct atl_error *err);
 
 #endif

@@ -59,7 +59,7 @@ static void check_space(struct atl_oneshot *call, struct node_findings *findings
     const char *history = node_read_optional(call, path);
     space.history = node_add_sample(history, findings->now, space.used, call->arena);
     if (strcmp(history, space.history) != 0)
-        (void)!node_write_file(path, space.history, 0600, NULL);
+        (void)node_write_file(path, space.history, 0600, NULL);
     node_judge_space(findings, &space);
 }
 

@@ -45,7 +45,7 @@ static struct atl_list remember_host_name(struct atl_oneshot *call, const char *
     atl_list_add(&names, atl_text_lower(atl_arena_strdup(call->arena, name)), call->arena);
     atl_list_remove(&names, "localhost");
     if (names.count != count)
-        (void)!node_write_file(path, atl_list_to_text(&names, call->arena), 0600, NULL);
+        (void)node_write_file(path, atl_list_to_text(&names, call->arena), 0600, NULL);
     return names;
 }
 

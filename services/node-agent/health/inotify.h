@@ -13,6 +13,6 @@ struct node_inotify_use {
  * Returns the highest counts of any user. It visits each descriptor of each process, and counts an instance
  * once for each descriptor. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code node_measure_inotify(struct node_inotify_use *ret_use, struct atl_error *err);
+enum atl_code node_measure_inotify(struct node_inotify_use *ret_use, struct atl_error *err);
 
 #endif

@@ -12,7 +12,7 @@ const struct atl_client *node_client(struct atl_oneshot *call);
  * Waits for a task, and leaves it running after the timeout or a stop. upid may be NULL.
  * Errors: those of atl_client_wait_task().
  */
-ATL_MUST_CHECK enum atl_code node_await_task(struct atl_oneshot *call, const char *upid, atl_ns timeout,
-                                             struct atl_error *err);
+enum atl_code node_await_task(struct atl_oneshot *call, const char *upid, atl_ns timeout,
+                              struct atl_error *err);
 
 #endif

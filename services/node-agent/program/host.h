@@ -37,22 +37,21 @@ ATL_ONESHOT_DECLARE(notification_v1_Outbox);
 /* Returns the content of a file, or "" if it cannot be read. */
 char *node_read_optional(struct atl_oneshot *call, const char *path);
 /* Reads a file. A missing file gives "". Errors: ATL_E_IO, ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code node_read_file(struct atl_oneshot *call, const char *path, char **ret_text,
-                                            struct atl_error *err);
+enum atl_code node_read_file(struct atl_oneshot *call, const char *path, char **ret_text,
+                             struct atl_error *err);
 /* Replaces the file atomically and durably. A new file gets the mode; an old one keeps its own. */
-ATL_MUST_CHECK enum atl_code node_write_file(const char *path, const char *text, mode_t mode,
-                                             struct atl_error *err);
+enum atl_code node_write_file(const char *path, const char *text, mode_t mode, struct atl_error *err);
 /* Returns the names in a folder, sorted, without hidden ones. */
 struct atl_list node_list_folder(struct atl_oneshot *call, const char *path);
 /* Returns the path of a file in STATE/compute-agent/host, and creates that folder. */
 char *node_state_path(struct atl_oneshot *call, const char *name);
 /* Takes the lock with this name until the program ends, or until the caller closes *ret_fd. Errors:
  * ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code node_lock(struct atl_oneshot *call, const char *name, atl_ns timeout,
-                                       int *ret_fd, struct atl_error *err);
+enum atl_code node_lock(struct atl_oneshot *call, const char *name, atl_ns timeout, int *ret_fd,
+                        struct atl_error *err);
 /* Runs a program and returns its output. Errors: as atl_process_run(). */
-ATL_MUST_CHECK enum atl_code node_run(struct atl_oneshot *call, const char *const *argv, atl_ns timeout,
-                                      char **ret_output, struct atl_error *err);
+enum atl_code node_run(struct atl_oneshot *call, const char *const *argv, atl_ns timeout, char **ret_output,
+                       struct atl_error *err);
 /* Returns true at most once in a period, also across restarts. The state file `name` keeps the last time. */
 bool node_take_turn(struct atl_oneshot *call, const char *name, int64_t period_s);
 /* Returns a text that changes with each restart of the node. */
@@ -62,7 +61,7 @@ bool node_is_installed(struct atl_oneshot *call);
 void node_answer_text(struct atl_oneshot *call, const char *text);
 
 /* Compares the text's digest with `expected`, which may be NULL. Errors: ATL_E_CONFLICT they differ. */
-ATL_MUST_CHECK enum atl_code node_check_digest(const char *text, const char *expected, struct atl_error *err);
+enum atl_code node_check_digest(const char *text, const char *expected, struct atl_error *err);
 /* Returns datacenter.cfg, or no options if it cannot be read. */
 const Atoll__Cluster__V1__Datacenter *node_read_datacenter(struct atl_oneshot *call);
 char *node_digest(struct atl_oneshot *call, const char *text);

@@ -76,8 +76,8 @@ static enum atl_code measure_disk(struct atl_oneshot *call, const Atoll__Cluster
     struct atl_error ignored = {0};
     auto removal = pb_storage_free_request();
     removal.volid = volume->volid;
-    (void)!ATL_CALL(client, storage_v1_Volumes_Release, &hold, NULL, &ignored);
-    (void)!ATL_CALL(client, storage_v1_Volumes_Free, &removal, NULL, &ignored);
+    (void)ATL_CALL(client, storage_v1_Volumes_Release, &hold, NULL, &ignored);
+    (void)ATL_CALL(client, storage_v1_Volumes_Free, &removal, NULL, &ignored);
     return code;
 }
 

@@ -127,8 +127,8 @@ static enum atl_code run_ip(struct atl_oneshot *call, const char *const *words, 
 enum atl_code node_proof_add_bridge(struct atl_oneshot *call, const char *name, struct atl_error *err)
 {
     ATL_TRY(run_ip(call, ATL_ARGS("link", "add", name, "type", "bridge"), err));
-    (void)!run_ip(call, ATL_ARGS("link", "set", name, "addrgenmode", "none"),
-                  &(struct atl_error){0}); /* the node may have no IPv6 */
+    (void)run_ip(call, ATL_ARGS("link", "set", name, "addrgenmode", "none"),
+                 &(struct atl_error){0}); /* the node may have no IPv6 */
     return run_ip(call, ATL_ARGS("link", "set", name, "up"), err);
 }
 

@@ -24,55 +24,47 @@ struct node_proof {
 /* --- on_node.c; the rehearsals of recovery plans use these too --- */
 
 /* The bridge has no address and no uplink. */
-ATL_MUST_CHECK enum atl_code node_proof_add_bridge(struct atl_oneshot *call, const char *name,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id,
-                                                         const char *script, atl_ns timeout,
-                                                         char **ret_output, struct atl_error *err);
+enum atl_code node_proof_add_bridge(struct atl_oneshot *call, const char *name, struct atl_error *err);
+enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id, const char *script,
+                                          atl_ns timeout, char **ret_output, struct atl_error *err);
 
 /* --- guests.c --- */
 
 /* Calls a method that starts a task, and waits for that task. ATL_REQUEST() gives rpc and input. */
-ATL_MUST_CHECK enum atl_code node_proof_run_task(struct atl_oneshot *call, const struct atl_rpc *rpc,
-                                                 const ProtobufCMessage *input, struct atl_error *err);
+enum atl_code node_proof_run_task(struct atl_oneshot *call, const struct atl_rpc *rpc,
+                                  const ProtobufCMessage *input, struct atl_error *err);
 /* Waits for a task of the test. upid may be NULL. */
-ATL_MUST_CHECK enum atl_code node_proof_await_task(struct atl_oneshot *call, const char *upid,
-                                                   struct atl_error *err);
+enum atl_code node_proof_await_task(struct atl_oneshot *call, const char *upid, struct atl_error *err);
 /* Returns a request in the arena of the call. vmid may be 0. */
 Atoll__Cluster__V1__ProofNodeRequest *node_proof_node_request(struct atl_oneshot *call, const char *node,
                                                               uint32_t vmid);
 /* Lets the node probe an address; `what` is "link" or "ping". */
-ATL_MUST_CHECK enum atl_code node_proof_probe(struct atl_oneshot *call, const char *node, const char *what,
-                                              const char *address, const char **ret_text,
-                                              struct atl_error *err);
+enum atl_code node_proof_probe(struct atl_oneshot *call, const char *node, const char *what,
+                               const char *address, const char **ret_text, struct atl_error *err);
 const char *node_proof_description(struct atl_oneshot *call, uint32_t vmid);
 const char *node_proof_bridge(struct atl_oneshot *call, uint32_t vmid);
 
 /* Creates the guest on the storage of the step; a VM without one gets no disks. `bridge` may be NULL. */
-ATL_MUST_CHECK enum atl_code node_proof_create_guest(struct node_proof *proof,
-                                                     const struct atl_guest_ref *guest, const char *bridge,
-                                                     struct atl_error *err);
+enum atl_code node_proof_create_guest(struct node_proof *proof, const struct atl_guest_ref *guest,
+                                      const char *bridge, struct atl_error *err);
 /* Waits until a running guest can run scripts. */
-ATL_MUST_CHECK enum atl_code node_proof_wait_for_guest(struct atl_oneshot *call,
-                                                       const struct atl_guest_ref *guest,
-                                                       struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_proof_start_guest(struct atl_oneshot *call,
-                                                    const struct atl_guest_ref *guest, struct atl_error *err);
+enum atl_code node_proof_wait_for_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest,
+                                        struct atl_error *err);
+enum atl_code node_proof_start_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest,
+                                     struct atl_error *err);
 /* Does nothing if the guest is stopped. */
-ATL_MUST_CHECK enum atl_code node_proof_stop_guest(struct atl_oneshot *call,
-                                                   const struct atl_guest_ref *guest, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_proof_run_script(struct atl_oneshot *call,
-                                                   const struct atl_guest_ref *guest,
-                                                   enum node_proof_script script, const char **ret_output,
-                                                   struct atl_error *err);
+enum atl_code node_proof_stop_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest,
+                                    struct atl_error *err);
+enum atl_code node_proof_run_script(struct atl_oneshot *call, const struct atl_guest_ref *guest,
+                                    enum node_proof_script script, const char **ret_output,
+                                    struct atl_error *err);
 
 /* --- facts.c --- */
 
-ATL_MUST_CHECK enum atl_code node_proof_read_facts(struct atl_oneshot *call,
-                                                   const Atoll__Cluster__V1__ProofScope *scope,
-                                                   struct node_proof_facts *ret_facts, struct atl_error *err);
+enum atl_code node_proof_read_facts(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofScope *scope,
+                                    struct node_proof_facts *ret_facts, struct atl_error *err);
 /* Checks again that the cluster can lose the node of the step. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code node_proof_require_dispensable(struct node_proof *proof, struct atl_error *err);
+enum atl_code node_proof_require_dispensable(struct node_proof *proof, struct atl_error *err);
 
 /* --- on_node.c --- */
 
@@ -82,8 +74,8 @@ const char *node_proof_find_images(struct atl_oneshot *call);
 /* --- ping.c --- */
 
 /* The text has three numbers: 1 if a small ping was answered, the same for a full-sized one, and the MTU. */
-ATL_MUST_CHECK enum atl_code node_proof_ping(struct atl_oneshot *call, const char *host, char **ret_text,
-                                             struct atl_error *err);
+enum atl_code node_proof_ping(struct atl_oneshot *call, const char *host, char **ret_text,
+                              struct atl_error *err);
 
 /* --- report.c --- */
 
@@ -114,15 +106,13 @@ void node_proof_test_fence(struct node_proof *proof);                           
 /* --- leftovers.c --- */
 
 /* Removes the guest with this id from any node, if it has the mark of the test. */
-ATL_MUST_CHECK enum atl_code node_proof_remove_guest(struct atl_oneshot *call, uint32_t vmid,
-                                                     struct atl_error *err);
+enum atl_code node_proof_remove_guest(struct atl_oneshot *call, uint32_t vmid, struct atl_error *err);
 /* Removes what the step may have created. */
-ATL_MUST_CHECK enum atl_code node_proof_remove_all(struct atl_oneshot *call,
-                                                   const Atoll__Cluster__V1__ProofLeftovers *leftovers,
-                                                   struct atl_error *err);
+enum atl_code node_proof_remove_all(struct atl_oneshot *call,
+                                    const Atoll__Cluster__V1__ProofLeftovers *leftovers,
+                                    struct atl_error *err);
 /* Reads the stored result. Without one, its state is "none". */
-ATL_MUST_CHECK enum atl_code node_proof_read_result(struct atl_oneshot *call, struct atl_file *ret_file,
-                                                    Atoll__Cluster__V1__Proof **ret_result,
-                                                    struct atl_error *err);
+enum atl_code node_proof_read_result(struct atl_oneshot *call, struct atl_file *ret_file,
+                                     Atoll__Cluster__V1__Proof **ret_result, struct atl_error *err);
 
 #endif

@@ -282,8 +282,8 @@ static enum atl_code prove(struct atl_oneshot *call, const Atoll__Cluster__V1__P
     auto request = pb_node_host_request();
     pb_node_host_request_set_node(&request, call->node);
     const enum atl_code code = run_locked(call, in, err);
-    (void)!atl_oneshot_call(call, &atl_rpc_cluster_v1_Proofs_Tidy, &request.base, NULL,
-                            &(struct atl_error){0}); /* it also runs each minute */
+    (void)atl_oneshot_call(call, &atl_rpc_cluster_v1_Proofs_Tidy, &request.base, NULL,
+                           &(struct atl_error){0}); /* it also runs each minute */
     return code;
 }
 

@@ -43,7 +43,7 @@ static enum atl_code read_file(struct atl_oneshot *call, const char *node, struc
 static void warn_about_unused(struct atl_oneshot *call, const struct config_file *config)
 {
     struct atl_errors errors = {0};
-    (void)!atl_validate(table, config->sections[0].message, &errors);
+    (void)atl_validate(table, config->sections[0].message, &errors);
     for (size_t i = 0; i < errors.count; i++)
         atl_oneshot_warn(call,
                          atl_arena_format(call->arena, "%s: '%s': %s; the value has no effect",

@@ -7,16 +7,15 @@
 #include "tool/unit.h"
 
 /* Reads nodes/NODE/config. */
-ATL_MUST_CHECK enum atl_code node_read_config(struct atl_oneshot *call, const char *node,
-                                              Atoll__Node__V1__NodeConfig **ret_config,
-                                              struct atl_error *err);
+enum atl_code node_read_config(struct atl_oneshot *call, const char *node,
+                               Atoll__Node__V1__NodeConfig **ret_config, struct atl_error *err);
 
 /*
  * Starts, stops or restarts a unit through systemd or runit, and waits for the result. unit: without
  * ".service".
  */
-ATL_MUST_CHECK enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit,
-                                               enum atl_unit_action action, struct atl_error *err);
+enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit, enum atl_unit_action action,
+                                struct atl_error *err);
 /* Lists the services. Their state is "unknown" on a node without a supervisor that Atoll knows. */
 Atoll__Node__V1__ServiceList *node_list_services(struct atl_oneshot *call);
 
@@ -27,18 +26,14 @@ Atoll__Node__V1__Repositories *node_list_repositories(struct atl_oneshot *call);
  * Tells whether this program comes from the package, and no source of APT offers that package. It runs
  * apt-cache, which may take a second.
  */
-ATL_MUST_CHECK enum atl_code node_lacks_own_source(struct atl_oneshot *call, bool *ret_lacks,
-                                                   struct atl_error *err);
+enum atl_code node_lacks_own_source(struct atl_oneshot *call, bool *ret_lacks, struct atl_error *err);
 
 /* These two need a task, and log the output of APT. */
-ATL_MUST_CHECK enum atl_code node_refresh_packages(struct atl_oneshot *call, bool is_quiet,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_install_updates(struct atl_oneshot *call, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_list_updates(struct atl_oneshot *call,
-                                               Atoll__Node__V1__PackageList **ret_list,
-                                               struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_list_versions(struct atl_oneshot *call,
-                                                Atoll__Node__V1__PackageList **ret_list,
-                                                struct atl_error *err);
+enum atl_code node_refresh_packages(struct atl_oneshot *call, bool is_quiet, struct atl_error *err);
+enum atl_code node_install_updates(struct atl_oneshot *call, struct atl_error *err);
+enum atl_code node_list_updates(struct atl_oneshot *call, Atoll__Node__V1__PackageList **ret_list,
+                                struct atl_error *err);
+enum atl_code node_list_versions(struct atl_oneshot *call, Atoll__Node__V1__PackageList **ret_list,
+                                 struct atl_error *err);
 
 #endif

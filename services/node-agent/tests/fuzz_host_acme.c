@@ -30,6 +30,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < variables.count; i++)
         atl_assert(strchr(variables.items[i], '\n') == NULL);
     (void)node_mask_secrets(text, &variables, &arena);
-    (void)!node_write_update(&variables, true, "a", "b", &arena, &update, NULL);
+    (void)node_write_update(&variables, true, "a", "b", &arena, &update, NULL);
     return 0;
 }

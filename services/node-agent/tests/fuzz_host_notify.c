@@ -26,7 +26,7 @@ static void write_letters(const Atoll__Notification__V1__Message *message, struc
                            NULL) == ATL_OK);
     ATL_JSON_AT_EXIT json_object *object = atl_json_parse(text, strlen(text));
     atl_assert(object != NULL && json_object_object_length(object) == 1);
-    (void)!node_render(message->title, &values, NODE_URL, arena, &text, NULL);
+    (void)node_render(message->title, &values, NODE_URL, arena, &text, NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

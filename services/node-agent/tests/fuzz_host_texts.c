@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     const char *text = atl_arena_strndup(&arena, (const char *)data, size);
     char *hosts = NULL;
-    (void)!node_check_hosts(text, text, "n1", &arena, &hosts, NULL);
+    (void)node_check_hosts(text, text, "n1", &arena, &hosts, NULL);
     (void)node_edit_resolver(text, "a", "::1", &arena);
     (void)node_hide_addresses(node_remove_secrets(text, &arena), &arena);
     node_add_descriptions(node_parse_simulation(text, &arena), text, &arena);

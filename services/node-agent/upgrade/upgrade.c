@@ -54,8 +54,8 @@ static void call_next_node(struct atl_oneshot *call, const Atoll__Node__V1__Upgr
     auto request = pb_node_host_request();
     request.node = node_find_turn(run) != NULL ? node_find_turn(run)->node : NULL;
     if (request.node != NULL)
-        (void)!atl_oneshot_call_node(call, request.node, &atl_rpc_node_v1_NodeUpgrades_Resume, &request.base,
-                                     NULL, &ignored);
+        (void)atl_oneshot_call_node(call, request.node, &atl_rpc_node_v1_NodeUpgrades_Resume, &request.base,
+                                    NULL, &ignored);
 }
 
 static enum atl_code begin_upgrade(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeRequest *in,

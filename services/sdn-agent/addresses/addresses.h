@@ -21,8 +21,7 @@ void sdn_addresses_serve_dhcp(struct sdn_addresses *addresses, const struct sdn_
  * Errors: ATL_E_UNAVAILABLE the address is on its way; ATL_E_CONFLICT it is not known yet whether the port
  * needs one, or DHCP is being updated; ATL_E_STATE it gets none.
  */
-ATL_MUST_CHECK enum atl_code sdn_addresses_check_port(struct sdn_addresses *addresses,
-                                                      const struct sdn_port *port, atl_ns since,
-                                                      struct atl_error *err);
+enum atl_code sdn_addresses_check_port(struct sdn_addresses *addresses, const struct sdn_port *port,
+                                       atl_ns since, struct atl_error *err);
 
 #endif

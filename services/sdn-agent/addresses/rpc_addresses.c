@@ -164,7 +164,7 @@ static void await_confirmation(struct atl_request *request, bool cancelled, void
     if (own->state == SDN_CLAIMED)
         atl_request_warn(request, "%s is not confirmed yet, and the node keeps trying: %s", address.text,
                          has_failed ? job->error.text : "the IPAM has not answered");
-    atl_request_reply(request, &pb_task_nothing_new(arena)->base);
+    (void)atl_request_reply(request, &pb_task_nothing_new(arena)->base);
 }
 
 static void on_edit_done(const struct atl_error *error, const struct atl_errors *errors, void *user)
@@ -174,7 +174,7 @@ static void on_edit_done(const struct atl_error *error, const struct atl_errors 
     if (error != NULL)
         atl_request_fail(op->request, error, errors);
     else if (op->edit.verb == ATL_DELETE)
-        atl_request_reply(op->request, &pb_task_nothing_new(atl_request_arena(op->request))->base);
+        (void)atl_request_reply(op->request, &pb_task_nothing_new(atl_request_arena(op->request))->base);
     else
         await_confirmation(op->request, false, op);
 }

@@ -42,7 +42,7 @@ void sdn_call_serve(struct sdn_call *call);
 ATL_PRINTF(2, 3) void sdn_call_log(struct sdn_call *call, const char *format, ...);
 
 /* Locks RUN/network-apply/NAME.lock until *ret_fd is closed. Errors: ATL_E_CONFLICT timeout; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_call_lock(const struct sdn_call *call, const char *name, atl_ns timeout,
-                                           int *ret_fd, struct atl_error *err);
+enum atl_code sdn_call_lock(const struct sdn_call *call, const char *name, atl_ns timeout, int *ret_fd,
+                            struct atl_error *err);
 
 #endif

@@ -35,7 +35,7 @@ struct sdn_apply_op *sdn_apply_start(struct atl_loop *loop, const struct sdn_app
 void sdn_apply_cancel(struct sdn_apply_op *op);
 
 /* Blocks. The result lives in the arena; both may be NULL without a result_type. */
-ATL_MUST_CHECK enum atl_code sdn_apply_wait(const struct sdn_apply_options *options, struct atl_arena *arena,
-                                            const ProtobufCMessage **ret_result, struct atl_error *err);
+enum atl_code sdn_apply_wait(const struct sdn_apply_options *options, struct atl_arena *arena,
+                             const ProtobufCMessage **ret_result, struct atl_error *err);
 
 #endif

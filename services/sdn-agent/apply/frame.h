@@ -17,7 +17,6 @@ void sdn_frame_add(struct atl_buf *out, const ProtobufCMessage *message);
 size_t sdn_frame_size(const void *header);
 
 /* Errors: ATL_E_INVALID the path of the socket is too long. */
-ATL_MUST_CHECK enum atl_code sdn_apply_address(const char *run_dir, struct sockaddr_un *ret_address,
-                                               struct atl_error *err);
+enum atl_code sdn_apply_address(const char *run_dir, struct sockaddr_un *ret_address, struct atl_error *err);
 
 #endif

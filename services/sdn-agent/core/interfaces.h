@@ -67,8 +67,8 @@ struct sdn_file {
  * Adds the text of one file to `file`, which starts zeroed and also collects the sourced files.
  * Errors: ATL_E_LIMIT longer than SDN_TEXT_MAX; ATL_E_INVALID not text.
  */
-ATL_MUST_CHECK enum atl_code sdn_interfaces_read(const char *text, size_t length, struct atl_arena *arena,
-                                                 struct sdn_file *file, struct atl_error *err);
+enum atl_code sdn_interfaces_read(const char *text, size_t length, struct atl_arena *arena,
+                                  struct sdn_file *file, struct atl_error *err);
 
 /* Returns the interface with this name, or NULL. */
 const struct sdn_iface *sdn_file_find(const struct sdn_file *file, const char *name);
@@ -98,7 +98,7 @@ bool sdn_word_is_yes(const char *word);
  * Errors: ATL_E_INVALID.
  */
 /* Like atl_cidr_from_text(). Fails with ATL_E_INVALID, and names the parameter "address". */
-ATL_MUST_CHECK enum atl_code sdn_address_parse(const char *address, const char *netmask,
-                                               struct atl_cidr *ret_address, struct atl_error *err);
+enum atl_code sdn_address_parse(const char *address, const char *netmask, struct atl_cidr *ret_address,
+                                struct atl_error *err);
 
 #endif

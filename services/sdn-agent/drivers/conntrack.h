@@ -18,14 +18,12 @@ struct sdn_conntrack_guest {
  * Lists the open connections of the guest, except those with translated addresses. It counts those that do
  * not fit. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code sdn_conntrack_list(const struct sdn_conntrack_guest *guest,
-                                                struct atl_arena *arena,
-                                                Atoll__Network__V1__Connections *connections,
-                                                struct atl_error *err);
+enum atl_code sdn_conntrack_list(const struct sdn_conntrack_guest *guest, struct atl_arena *arena,
+                                 Atoll__Network__V1__Connections *connections, struct atl_error *err);
 /* Adds or refreshes the entries. Counts those that the kernel refuses. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_conntrack_add(const struct sdn_conntrack_guest *guest,
-                                               const Atoll__Network__V1__Connections *connections,
-                                               uint32_t *ret_refused, struct atl_error *err);
+enum atl_code sdn_conntrack_add(const struct sdn_conntrack_guest *guest,
+                                const Atoll__Network__V1__Connections *connections, uint32_t *ret_refused,
+                                struct atl_error *err);
 /* One end of connections. */
 struct sdn_conntrack_end {
     struct atl_cidr address; /* an empty text: `owner` names the end */
@@ -33,8 +31,7 @@ struct sdn_conntrack_end {
     uint16_t zone; /* of the address */
 };
 /* Removes the entries that have one of the ends. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_conntrack_remove(const struct sdn_conntrack_end *ends, size_t count,
-                                                  struct atl_error *err);
+enum atl_code sdn_conntrack_remove(const struct sdn_conntrack_end *ends, size_t count, struct atl_error *err);
 /* Appends a line such as "[NEW] tcp 6 120 SYN_SENT src=...", without its end. Returns false for no event. */
 bool sdn_conntrack_describe(const struct nlmsghdr *event, struct atl_buf *out);
 

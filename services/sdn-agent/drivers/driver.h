@@ -39,7 +39,7 @@ struct sdn_driver {
 };
 
 /* Errors: ATL_E_IO cannot open a netlink socket. */
-ATL_MUST_CHECK enum atl_code sdn_linux_open(void **ret_self, struct atl_error *err);
+enum atl_code sdn_linux_open(void **ret_self, struct atl_error *err);
 extern const struct sdn_driver sdn_driver_linux;
 
 #endif

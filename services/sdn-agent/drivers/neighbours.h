@@ -8,7 +8,6 @@
  * Removes the node's own entry, and announces the holder on its vnet. Does nothing if the node lacks the
  * vnet. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code sdn_neighbours_announce(const struct sdn_reservation *own,
-                                                     struct atl_error *err);
+enum atl_code sdn_neighbours_announce(const struct sdn_reservation *own, struct atl_error *err);
 
 #endif

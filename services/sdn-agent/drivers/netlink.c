@@ -305,7 +305,7 @@ static enum atl_code create_bridge(void *self, const char *name, uint32_t mtu, c
     if (sdn_netlink_run(self, header, NULL, NULL))
         return ATL_OK;
     const enum atl_code code = sdn_netlink_fail(err, "cannot set the MTU of", name);
-    (void)!sdn_driver_linux.remove_link(self, name, NULL); /* the next attempt creates it again */
+    (void)sdn_driver_linux.remove_link(self, name, NULL); /* the next attempt creates it again */
     return code;
 }
 

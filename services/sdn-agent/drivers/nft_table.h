@@ -15,7 +15,7 @@ struct sdn_nft_table {
  * Runs `removal` and `text` in one transaction, if the text is new or another program has changed nftables.
  * The text NULL only removes the tables. Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code sdn_nft_table_keep(void *host, struct sdn_nft_table *table, const char *removal,
-                                                const char *text, struct atl_error *err);
+enum atl_code sdn_nft_table_keep(void *host, struct sdn_nft_table *table, const char *removal,
+                                 const char *text, struct atl_error *err);
 
 #endif

@@ -15,7 +15,8 @@
 
 /* Every second VLAN is a range of its own. */
 constexpr int VLANS_REQUEST_MAX = SDN_REQUEST_MAX + SDN_VLAN_MAX * 8;
-enum { PORT_MAC_PREFIX = 0xfe, MAC_WAS_SET = '3' /* NET_ADDR_SET in addr_assign_type */ };
+constexpr int PORT_MAC_PREFIX = 0xfe;
+constexpr int MAC_WAS_SET = '3'; /* NET_ADDR_SET in addr_assign_type */
 
 /* --- reading VLANs --- */
 

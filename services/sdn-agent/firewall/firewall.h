@@ -16,7 +16,7 @@ struct sdn_firewall *sdn_firewall_open(struct sdn *sdn);
 /* Leaves the rules in force. */
 void sdn_firewall_close(struct sdn_firewall **firewall);
 /* Removes the tables. It needs neither loop nor bus. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_firewall_tear_down(struct sdn *sdn, struct atl_error *err);
+enum atl_code sdn_firewall_tear_down(struct sdn *sdn, struct atl_error *err);
 
 /* True while a large change loads outside the loop. Call sdn_firewall_put_port() only after it. */
 bool sdn_firewall_is_loading(const struct sdn_firewall *firewall);
@@ -33,8 +33,8 @@ void sdn_firewall_resolve(struct sdn_firewall *firewall, struct sdn_port *port);
  * Puts the rules of a port in force; copies the port. After a failure, the port keeps its former rules.
  * Errors: ATL_E_UNAVAILABLE the rules are not known yet; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code sdn_firewall_put_port(struct sdn_firewall *firewall, const struct sdn_port *port,
-                                                   struct atl_error *err);
+enum atl_code sdn_firewall_put_port(struct sdn_firewall *firewall, const struct sdn_port *port,
+                                    struct atl_error *err);
 /* Returns a warning about a plugged port, or NULL. */
 const char *sdn_firewall_advise(struct sdn_firewall *firewall, const struct sdn_port *port,
                                 struct atl_arena *arena);
@@ -43,9 +43,8 @@ const char *sdn_firewall_advise(struct sdn_firewall *firewall, const struct sdn_
 void sdn_firewall_note_uplink(const struct sdn_firewall *firewall, struct atl_request *request,
                               Atoll__Network__V1__UplinkPlan *plan);
 /* Makes these rules apply to the bridge before it exists. Errors: ATL_E_UNAVAILABLE; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_firewall_expect_bridge(struct sdn_firewall *firewall,
-                                                        const Atoll__Network__V1__UplinkPlan *plan,
-                                                        struct atl_error *err);
+enum atl_code sdn_firewall_expect_bridge(struct sdn_firewall *firewall,
+                                         const Atoll__Network__V1__UplinkPlan *plan, struct atl_error *err);
 
 /* Copies the words of core/firewall/facts.h for the ports that differ from their files, to publish them. */
 void sdn_firewall_note_differences(struct sdn_firewall *firewall, const char *words);

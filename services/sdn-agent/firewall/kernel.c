@@ -131,7 +131,7 @@ static void write_setting(struct sdn_firewall *firewall, const char *name, const
     char present[32];
     (void)atl_fs_read_text(path, present, sizeof present, NULL, NULL); /* the write reports a failure */
     if (strcmp(atl_text_trim(strsep(&(char *){present}, "\n")), value) != 0)
-        (void)!atl_fs_write(path, value, strlen(value), NULL, &firewall->kernel_error);
+        (void)atl_fs_write(path, value, strlen(value), NULL, &firewall->kernel_error);
 }
 
 /* A setting that the file lacks is left to the host. One that the file has lost returns to its default. */
@@ -195,7 +195,7 @@ void sdn_fw_kernel_prepare(struct sdn_firewall *firewall)
     write_tracking(firewall, &wanted);
     load_helpers(firewall, wanted.helpers);
     if (firewall->log == NULL)
-        (void)!sdn_fw_log_open(firewall->sdn, &firewall->log, &firewall->kernel_error);
+        (void)sdn_fw_log_open(firewall->sdn, &firewall->log, &firewall->kernel_error);
     if (firewall->log != NULL)
-        (void)!sdn_fw_log_connections(firewall->log, wanted.logs_connections, &firewall->kernel_error);
+        (void)sdn_fw_log_connections(firewall->log, wanted.logs_connections, &firewall->kernel_error);
 }

@@ -180,7 +180,7 @@ static void save_inventory(const struct sdn_firewall *firewall)
     ATL_FREE_AT_EXIT char *path = inventory_path(firewall->sdn);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     sdn_fw_inventory_write(&firewall->loaded, &text);
-    (void)!atl_fs_replace(path, text.data, text.length, NULL, NULL);
+    (void)atl_fs_replace(path, text.data, text.length, NULL, NULL);
 }
 
 static void forget_inventory(const struct sdn *sdn)
@@ -318,9 +318,9 @@ static void begin_load(struct sdn_firewall *firewall, size_t loop_bytes_max)
         sdn_fw_objects_plan(&wanted, load->replaces ? NULL : &firewall->loaded, &commands, &load->arena);
     forget_inventory(firewall->sdn);
     if (commands.length > loop_bytes_max)
-        (void)!sdn_nft_start(firewall->sdn->loop, &commands, on_loader_end, firewall, &load->process, &error);
+        (void)sdn_nft_start(firewall->sdn->loop, &commands, on_loader_end, firewall, &load->process, &error);
     else if (commands.length > 0)
-        (void)!sdn_nft_run(firewall->sdn->host, commands.data, NULL, &error);
+        (void)sdn_nft_run(firewall->sdn->host, commands.data, NULL, &error);
     if (load->process == NULL)
         end_load(firewall, &error);
 }
@@ -365,7 +365,7 @@ static void update_rules(struct sdn_firewall *firewall, size_t loop_bytes_max)
         sdn_fw_outdate(firewall);
     firewall->may_have_new_members = false;
     if (firewall->is_suspended && !is_ready)
-        (void)!turn_off(firewall, &firewall->error);
+        (void)turn_off(firewall, &firewall->error);
     if (firewall->has_changed_ports)
         firewall->is_outdated = !is_ready || !load_guest_rules(firewall);
     firewall->has_changed_ports = false;

@@ -114,8 +114,8 @@ static void on_messages(void *user, unsigned int)
         (void)rename(log->path, old);
     }
     if (log->lines.length > 0)
-        (void)!atl_fs_write(log->path, log->lines.data, log->lines.length,
-                            &(const struct atl_fs_write_options){.open_flags = O_CREAT | O_APPEND}, NULL);
+        (void)atl_fs_write(log->path, log->lines.data, log->lines.length,
+                           &(const struct atl_fs_write_options){.open_flags = O_CREAT | O_APPEND}, NULL);
     atl_buf_reset(&log->lines);
 }
 
@@ -208,15 +208,15 @@ void sdn_fw_log_end_guest(const struct sdn *sdn, unsigned long vmid)
     if (!write_time(time))
         return;
     ATL_FREE_AT_EXIT char *line = atl_format("%lu 6 - %s " GUEST_END "\n", vmid, time);
-    (void)!atl_fs_write(path, line, strlen(line),
-                        &(const struct atl_fs_write_options){.open_flags = O_APPEND}, NULL); /* no log */
+    (void)atl_fs_write(path, line, strlen(line), &(const struct atl_fs_write_options){.open_flags = O_APPEND},
+                       NULL); /* no log */
 }
 
 static void read_log(const struct sdn *sdn, struct atl_buf *text)
 {
     for (int i = 0; i < 2; i++) {
         ATL_FREE_AT_EXIT char *path = atl_format("%s/firewall.log%s", sdn->state_folder, i == 0 ? ".1" : "");
-        (void)!atl_fs_read(path, (size_t)4 * FILE_BYTES, NULL, text, NULL); /* either may be missing */
+        (void)atl_fs_read(path, (size_t)4 * FILE_BYTES, NULL, text, NULL); /* either may be missing */
     }
 }
 
@@ -227,8 +227,8 @@ void sdn_fw_log_note_revision(const struct sdn *sdn)
     ATL_FREE_AT_EXIT char *path = atl_format("%s/" REVISION_FILE, sdn->state_folder);
     ATL_FREE_AT_EXIT char *text =
         atl_format("%020" PRIu64 " %020" PRIu64 "\n", revision.epoch, revision.number);
-    (void)!atl_fs_write(path, text, strlen(text), &(const struct atl_fs_write_options){.open_flags = O_CREAT},
-                        NULL);
+    (void)atl_fs_write(path, text, strlen(text), &(const struct atl_fs_write_options){.open_flags = O_CREAT},
+                       NULL);
 }
 
 /* Returns the noted revision, or the present one if none is noted. */
@@ -312,7 +312,7 @@ static void answer_lines(struct atl_request *request, char *text, const char *st
         pb_firewall_log_add_entry(&reply, arena, &capacity, row);
     }
     pb_firewall_log_set_total(&reply, count);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 enum atl_code sdn_fw_rpc_read_log(struct sdn_firewall *firewall, struct atl_request *request,

@@ -72,7 +72,7 @@ static void list_macros(struct sdn_firewall *, struct atl_request *request,
         pb_firewall_macro_row_set_descr(row, macro->rows);
         pb_firewall_macro_list_add_entry(&reply, arena, &capacity, row);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code answer_ruleset(struct sdn_firewall *firewall, struct atl_request *request,

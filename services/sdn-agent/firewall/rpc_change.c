@@ -57,7 +57,7 @@ static void follow_renaming(struct user_walk *walk, struct atl_fw_file *file)
     if (walk->count++ < USERS_NAMED)
         atl_buf_printf(&walk->users, "%s%s:%" PRIu32, walk->count > 1 ? ", " : "", file->path, line);
     if (walk->renaming->new_name != NULL && file != walk->opened->file && walk->error.code == ATL_OK)
-        (void)!put_file(walk->sdn, file, walk->txn, &walk->error);
+        (void)put_file(walk->sdn, file, walk->txn, &walk->error);
 }
 
 static void visit_file(const char *path, const struct atl_file *file, void *user)

@@ -57,7 +57,7 @@ static void rpc_check(struct sdn_firewall *firewall, struct atl_request *request
                               atl_fw_file_read(file->path, content_of(file), file->content.len, op.arena),
                               &warnings);
     }
-    atl_request_reply(request, &op.reply.base);
+    (void)atl_request_reply(request, &op.reply.base);
 }
 
 ATL_HANDLERS(firewall_v1_FirewallFiles, struct sdn_firewall, .Check = rpc_check);

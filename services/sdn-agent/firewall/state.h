@@ -177,11 +177,9 @@ void sdn_fw_waiters_refuse(struct sdn_firewall *firewall);
 /* --- log.c --- */
 
 /* Starts to copy the kernel's messages into the log. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_fw_log_open(const struct sdn *sdn, struct sdn_fw_log **ret_log,
-                                             struct atl_error *err);
+enum atl_code sdn_fw_log_open(const struct sdn *sdn, struct sdn_fw_log **ret_log, struct atl_error *err);
 /* Starts or stops the lines about each connection. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_fw_log_connections(struct sdn_fw_log *log, bool is_wanted,
-                                                    struct atl_error *err);
+enum atl_code sdn_fw_log_connections(struct sdn_fw_log *log, bool is_wanted, struct atl_error *err);
 /* Hides the present lines of a guest from the next one with its id. */
 void sdn_fw_log_end_guest(const struct sdn *sdn, unsigned long vmid);
 /* Does so for each guest whose rules were deleted or replaced since the last sdn_fw_log_note_revision(). */
@@ -195,9 +193,9 @@ void sdn_fw_log_close(struct sdn_fw_log **log);
  * Reads the file that the parameters name, and checks the privileges that the contract cannot.
  * Errors: ATL_E_ABSENT the guest or vnet; ATL_E_DENIED; ATL_E_UNAVAILABLE.
  */
-ATL_MUST_CHECK enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_request *request,
-                                                 const struct sdn_fw_params *params,
-                                                 struct sdn_fw_request *ret_opened, struct atl_error *err);
+enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_request *request,
+                                  const struct sdn_fw_params *params, struct sdn_fw_request *ret_opened,
+                                  struct atl_error *err);
 /* Warns the caller of the options of the file that have no effect. */
 void sdn_fw_warn_of_options(struct atl_request *request, const struct sdn_fw_request *opened);
 /* Names the privilege that the caller lacks to use a set such as "pool/NAME", or returns NULL. */

@@ -44,7 +44,7 @@ static void on_relay_done(const struct atl_error *error, const ProtobufCMessage 
     else if (result != NULL && result->descriptor == atl_msg_network_v1_UplinkPlan.descriptor)
         use_uplink_plan(relay, result);
     else
-        atl_request_reply(relay->request, result ?: &nothing.base);
+        (void)atl_request_reply(relay->request, result ?: &nothing.base);
 }
 
 static void on_relay_cancelled(struct atl_request *, void *user)
@@ -294,7 +294,7 @@ static void use_uplink_plan(const struct relay *relay, const ProtobufCMessage *r
     for (size_t i = 0; i < line_count; i++)
         pb_network_uplink_plan_add_notes(&plan, arena, NULL, lines[i]);
     if (relay->change == NULL) {
-        atl_request_reply(relay->request, &plan.base);
+        (void)atl_request_reply(relay->request, &plan.base);
         return;
     }
     if (plan.possible &&

@@ -61,7 +61,7 @@ static void complete_record(struct sdn_port_keeper *keeper, const struct sdn_plu
     record.lacks_switch = false;
     record.port.follows_guest = configured->follows_guest;
     memcpy(record.port.address, configured->address, sizeof record.port.address);
-    (void)!sdn_port_records_put(keeper, &record, NULL); /* without the file, a restart completes it again */
+    (void)sdn_port_records_put(keeper, &record, NULL); /* without the file, a restart completes it again */
     sdn_firewall_note_port(keeper->sdn->firewall, &plugged->record.port);
 }
 

@@ -24,7 +24,7 @@ enum atl_code sdn_base_rule_refresh(struct sdn_port_keeper *keeper, struct atl_e
     keeper->generation = generation;
     sdn_port_rules_done(&keeper->rules);
     for (const char *const *command = sdn_port_rules_list; *command != NULL; command++)
-        (void)!sdn_nft_run(keeper->sdn->host, *command, &listing, NULL); /* a missing table lists nothing */
+        (void)sdn_nft_run(keeper->sdn->host, *command, &listing, NULL); /* a missing table lists nothing */
     if (listing.length > 0 && sdn_port_rules_read(listing.data, &keeper->rules))
         return ATL_OK;
     sdn_port_rules_done(&keeper->rules);

@@ -48,18 +48,17 @@ void sdn_port_records_load(struct sdn_port_keeper *keeper);
 void sdn_port_records_free(struct sdn_port_keeper *keeper);
 struct sdn_plugged *sdn_port_records_find(const struct sdn_port_keeper *keeper, const char *name);
 /* Adds or replaces a record; copied. Errors: ATL_E_IO it is kept in memory only. */
-ATL_MUST_CHECK enum atl_code sdn_port_records_put(struct sdn_port_keeper *keeper,
-                                                  const struct sdn_port_record *record,
-                                                  struct atl_error *err);
+enum atl_code sdn_port_records_put(struct sdn_port_keeper *keeper, const struct sdn_port_record *record,
+                                   struct atl_error *err);
 void sdn_port_records_remove(struct sdn_port_keeper *keeper, const char *name);
 
 /* --- base_rule.c --- */
 
 /* Makes keeper->rules current. Loads the rule again if another program has damaged it. */
-ATL_MUST_CHECK enum atl_code sdn_base_rule_refresh(struct sdn_port_keeper *keeper, struct atl_error *err);
+enum atl_code sdn_base_rule_refresh(struct sdn_port_keeper *keeper, struct atl_error *err);
 /* Runs the commands that sdn_port_rules_put() has collected. */
-ATL_MUST_CHECK enum atl_code sdn_base_rule_commit(struct sdn_port_keeper *keeper,
-                                                  const struct atl_buf *commands, struct atl_error *err);
+enum atl_code sdn_base_rule_commit(struct sdn_port_keeper *keeper, const struct atl_buf *commands,
+                                   struct atl_error *err);
 
 /* --- separation.c --- */
 
@@ -68,8 +67,8 @@ void sdn_separation_close(struct sdn_port_keeper *keeper);
 /* Sets is_untagged. The value stays while the tree is not known. */
 void sdn_separation_resolve(struct sdn_port_keeper *keeper, struct sdn_port *port);
 /* Loads the rules for the plugged ports, and for `changed` (may be NULL). Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_separation_update(struct sdn_port_keeper *keeper,
-                                                   const struct sdn_port *changed, struct atl_error *err);
+enum atl_code sdn_separation_update(struct sdn_port_keeper *keeper, const struct sdn_port *changed,
+                                    struct atl_error *err);
 
 /* --- op.c --- */
 

@@ -245,14 +245,14 @@ static void answer_request(struct sdn_port_op *op)
         reply.n_bridge_mtu = op->ports.count;
         if (op->job == SDN_JOB_PLUG)
             sdn_ports_advise(op->keeper->sdn, &op->ports, &op->arena, &reply);
-        atl_request_reply(op->request, &reply.base);
+        (void)atl_request_reply(op->request, &reply.base);
         return;
     }
     const struct sdn_plugged *plugged = sdn_port_records_find(op->keeper, current_port(op)->name);
     if (op->job == SDN_JOB_PLUG && plugged != NULL && plugged->record.index == 0) {
         struct sdn_port_step step = {.action = SDN_PORT_DETACH}; /* or it would be adopted */
         (void)atl_copy(step.name, sizeof step.name, current_port(op)->name);
-        (void)!sdn_linux_run_port_step(op->keeper->sdn->host, &step, NULL, NULL);
+        (void)sdn_linux_run_port_step(op->keeper->sdn->host, &step, NULL, NULL);
     }
     const char *field = atl_arena_format(&op->arena, "net%" PRIu32, current_port(op)->nic);
     (void)atl_fail_at(&error, op->error.code, field, field, op->error.text, op->error.coding);

@@ -108,7 +108,7 @@ static enum atl_code cover_ports(struct sdn_port_keeper *keeper, const struct sd
         if (sdn_port_rules_has(&keeper->rules, SDN_SET_ADMITTED, port->name) ||
             !sdn_port_adopt(port, links, &record) || sdn_port_records_find(keeper, port->name) != NULL)
             continue;
-        (void)!sdn_port_records_put(keeper, &record, NULL); /* without the file, it is adopted again */
+        (void)sdn_port_records_put(keeper, &record, NULL); /* without the file, it is adopted again */
         sdn_firewall_note_port(keeper->sdn->firewall, &record.port);
         sdn_port_rules_put(&keeper->rules, SDN_SET_ADMITTED, port->name, !record.is_stale, &commands);
         atl_log(ATL_INFO, "port-adopted", "adopted the port %s of a running guest", port->name);

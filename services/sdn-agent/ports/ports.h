@@ -20,6 +20,6 @@ void sdn_ports_repair(struct sdn_port_keeper *keeper, const struct sdn_ports *co
                       struct sdn_links *links);
 
 /* Removes the base rule, the records and the unused helper links. It needs neither loop nor bus. */
-ATL_MUST_CHECK enum atl_code sdn_ports_tear_down(struct sdn *sdn, struct atl_error *err);
+enum atl_code sdn_ports_tear_down(struct sdn *sdn, struct atl_error *err);
 
 #endif

@@ -71,7 +71,7 @@ void sdn_port_records_remove(struct sdn_port_keeper *keeper, const char *name)
     struct sdn_plugged **link = &keeper->plugged;
     while (*link != NULL && strcmp((*link)->record.port.name, name) != 0)
         link = &(*link)->next;
-    (void)!sdn_write_file(keeper->sdn->record.folder, name, NULL, NULL); /* a leftover names no link */
+    (void)sdn_write_file(keeper->sdn->record.folder, name, NULL, NULL); /* a leftover names no link */
     keeper->separation.is_current = false;
     if (*link != NULL)
         free_plugged(link);

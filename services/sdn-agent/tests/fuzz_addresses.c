@@ -40,9 +40,9 @@ static void call_servers(const char *text, struct atl_arena *arena)
                                     .section = 1};
         struct sdn_reservations foreign = {0};
         if (i < 2)
-            (void)!sdn_ipam_register(&api, &own, NULL, &foreign, NULL);
+            (void)sdn_ipam_register(&api, &own, NULL, &foreign, NULL);
         else if (i < 4)
-            (void)!sdn_ipam_unregister(&api, &own, NULL);
+            (void)sdn_ipam_unregister(&api, &own, NULL);
         else
             (void)!(i < 6 ? sdn_dns_put_name : sdn_dns_put_pointer)(&api, &own, i % 2 == 0, NULL);
     }

@@ -53,8 +53,8 @@ static void check_change(const struct sdn_host_config *before, const char *text,
         struct sdn_transition back = {.before = after, .after = before, .state = state, .engine = engine};
         sdn_transition_plan(&plan, arena);
         sdn_transition_plan(&back, arena);
-        (void)!sdn_transition_check(&plan, arena, NULL);
-        (void)!sdn_transition_verify(&plan, state, arena, NULL);
+        (void)sdn_transition_check(&plan, arena, NULL);
+        (void)sdn_transition_verify(&plan, state, arena, NULL);
     }
 }
 

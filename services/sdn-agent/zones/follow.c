@@ -91,7 +91,7 @@ static void enable_forwarding(struct sdn *sdn, struct sdn_pass *pass)
     char value[8];
     if (pass->wanted.forwards_ipv4 && sdn->driver->get_forwarding(sdn->host, &is_on, &err) == ATL_OK &&
         !is_on)
-        (void)!sdn_enable_forwarding(sdn, &err); /* reported below */
+        (void)sdn_enable_forwarding(sdn, &err); /* reported below */
     if (err.code != ATL_OK)
         sdn_pass_report(pass, true, err.text);
     if (pass->wanted.forwards_ipv6 &&

@@ -114,7 +114,7 @@ static void finish(const struct check_op *op)
     }
     for (size_t i = 0; i < op->probe.n_bridges; i++)
         add_bridge_findings(op, op->probe.bridges[i], &capacity, &reply);
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void on_findings(const struct atl_reply *reply, void *user)

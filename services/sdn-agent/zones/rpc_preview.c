@@ -59,7 +59,7 @@ static enum atl_code preview(struct sdn *sdn, struct atl_request *request, Atoll
 static void on_forwarded(const struct atl_reply *reply, void *user)
 {
     if (reply->code == ATL_OK)
-        atl_request_reply(user, reply->output);
+        (void)atl_request_reply(user, reply->output);
     else
         atl_request_fail(user, &reply->error, reply->errors);
 }
@@ -74,7 +74,7 @@ enum atl_code sdn_rpc_dry_run(struct sdn_zones *zones, struct atl_request *reque
         (void)atl_bus_call(zones->sdn->bus, atl_request_rpc(request), &in->base, &options, on_forwarded,
                            request);
     } else if (preview(zones->sdn, request, &reply, err) == ATL_OK) {
-        atl_request_reply(request, &reply.base);
+        (void)atl_request_reply(request, &reply.base);
     } else {
         return err->code;
     }

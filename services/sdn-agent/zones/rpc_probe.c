@@ -68,7 +68,7 @@ static void finish(struct sdn_probe_op *op)
         pb_sdn_check_reply_add_entry(&reply, arena, &capacity, finding);
     }
     sdn_probe_report(&op->probe, arena, &reply);
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
     free_op(op);
 }
 

@@ -72,7 +72,7 @@ static void reply_with(const struct query_op *op, const Atoll__Sdn__V1__RoutingA
         else
             sdn_frr_read_fabric_routes(answer->json[i], own->member, arena, reply);
     }
-    atl_request_reply(op->request, reply);
+    (void)atl_request_reply(op->request, reply);
 }
 
 static void on_answer(const struct atl_error *error, const ProtobufCMessage *result, void *user)

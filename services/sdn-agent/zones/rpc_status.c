@@ -60,7 +60,7 @@ static void rpc_list_zones(struct sdn_zones *zones, struct atl_request *request,
     if (sdn_zones_running(zones->sdn)->fault != NULL &&
         sdn_request_may(zones->sdn, request, "/sdn", sdn_may_read))
         atl_request_warn(request, "%s", sdn_zones_running(zones->sdn)->fault);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static const char *find_fabric_error(const struct sdn_problems *problems, const char *fabric)
@@ -232,7 +232,7 @@ static enum atl_code rpc_vnet_index(struct sdn_zones *zones, struct atl_request 
                                     const Atoll__Sdn__V1__VnetRequest *in, struct atl_error *err)
 {
     ATL_TRY(sdn_require_on_vnet(zones->sdn, request, in->vnet, sdn_may_read, err));
-    atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
+    (void)atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
     return ATL_OK;
 }
 

@@ -95,12 +95,11 @@ void sdn_files_compare(const struct sdn_zones *zones, const char *folder, struct
 /* Makes it depend on one file, which may be missing. Returns that file or NULL. */
 const struct atl_file *sdn_file_compare(const struct sdn_zones *zones, const char *path, struct atl_txn *txn);
 /* Errors: ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code sdn_file_put(const struct sdn_config *config, const char *folder,
-                                          enum sdn_config_file file, struct atl_txn *txn,
-                                          struct atl_error *err);
+enum atl_code sdn_file_put(const struct sdn_config *config, const char *folder, enum sdn_config_file file,
+                           struct atl_txn *txn, struct atl_error *err);
 /* Errors: ATL_E_STATE the token, which may be NULL, is not that of the lock. */
-ATL_MUST_CHECK enum atl_code sdn_files_check_lock(const struct sdn_zones *zones, const char *token,
-                                                  struct atl_txn *txn, struct atl_error *err);
+enum atl_code sdn_files_check_lock(const struct sdn_zones *zones, const char *token, struct atl_txn *txn,
+                                   struct atl_error *err);
 /* The nodes of the cluster, or this node alone; followed by NULL. */
 const char *const *sdn_node_names(const struct sdn *sdn, struct atl_arena *arena);
 
@@ -114,29 +113,27 @@ bool sdn_request_may_see_guest(const struct sdn *sdn, struct atl_request *reques
 const char *sdn_section_acl_path(const struct sdn_config *config, enum sdn_config_file file,
                                  const struct atl_section *section, struct atl_arena *arena);
 /* Errors: ATL_E_DENIED; ATL_E_ABSENT, only for users who would see the vnet in any zone. */
-ATL_MUST_CHECK enum atl_code sdn_require_on_vnet(struct sdn *sdn, struct atl_request *request,
-                                                 const char *vnet, const char *const *any,
-                                                 struct atl_error *err);
+enum atl_code sdn_require_on_vnet(struct sdn *sdn, struct atl_request *request, const char *vnet,
+                                  const char *const *any, struct atl_error *err);
 /* Errors: ATL_E_EXISTS the name is that of a link of this node, or of a bridge that guests use. */
-ATL_MUST_CHECK enum atl_code sdn_check_vnet_name(struct sdn *sdn, struct atl_request *request,
-                                                 const char *name, const char *field, struct atl_error *err);
+enum atl_code sdn_check_vnet_name(struct sdn *sdn, struct atl_request *request, const char *name,
+                                  const char *field, struct atl_error *err);
 /*
  * Refuses a subnet of the changed configuration if its new gateway would take a network that this node uses.
  * Errors: ATL_E_INVALID; those of sdn_read_kernel().
  */
-ATL_MUST_CHECK enum atl_code sdn_check_gateway(struct sdn *sdn, const struct sdn_config *changed,
-                                               const char *id, const char *field, struct atl_error *err);
+enum atl_code sdn_check_gateway(struct sdn *sdn, const struct sdn_config *changed, const char *id,
+                                const char *field, struct atl_error *err);
 /* Errors: ATL_E_STATE, which names the guests. */
-ATL_MUST_CHECK enum atl_code sdn_check_vnet_unused(const struct sdn_guest_nics *nics, const char *vnet,
-                                                   struct atl_error *err);
+enum atl_code sdn_check_vnet_unused(const struct sdn_guest_nics *nics, const char *vnet,
+                                    struct atl_error *err);
 
 /* --- pass.c --- */
 
 /* Collects the facts of this node. The caller adds the kernel's network with sdn_read_kernel(). */
 struct sdn_node_facts sdn_read_facts(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena);
 /* Errors: those of sdn_devices_read(). */
-ATL_MUST_CHECK enum atl_code sdn_read_kernel(struct atl_arena *arena, struct sdn_network *ret_kernel,
-                                             struct atl_error *err);
+enum atl_code sdn_read_kernel(struct atl_arena *arena, struct sdn_network *ret_kernel, struct atl_error *err);
 void sdn_pass_run(struct sdn_pass *pass);
 /* Adds a problem of the whole node. */
 void sdn_pass_report(struct sdn_pass *pass, bool is_error, const char *text);
@@ -148,8 +145,7 @@ void sdn_pass_free(struct sdn_pass **pass);
 void sdn_keys_read(const struct sdn *sdn, struct sdn_node_facts *facts, struct atl_arena *arena);
 /* Makes the keys that the node lacks, adds its keys to the facts of the pass, and publishes them. Errors:
  * ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_keys_provide(const struct sdn *sdn, struct sdn_pass *pass,
-                                              struct atl_error *err);
+enum atl_code sdn_keys_provide(const struct sdn *sdn, struct sdn_pass *pass, struct atl_error *err);
 
 /* --- follow.c --- */
 
@@ -188,17 +184,16 @@ enum atl_code sdn_rpc_ask_fabric(struct sdn_zones *zones, struct atl_request *re
 atl_handler_fn sdn_rpc_ask_frr;
 /* Answers the three lists of a WireGuard fabric. Errors: ATL_E_ABSENT the node is not in it; those of
  * sdn_read_kernel(). */
-ATL_MUST_CHECK enum atl_code sdn_answer_for_wireguard(struct sdn *sdn, struct atl_request *request,
-                                                      const Atoll__Sdn__V1__Fabric *fabric,
-                                                      struct atl_error *err);
+enum atl_code sdn_answer_for_wireguard(struct sdn *sdn, struct atl_request *request,
+                                       const Atoll__Sdn__V1__Fabric *fabric, struct atl_error *err);
 void sdn_probes_stop(struct sdn_zones *zones);
 void sdn_serve_status(struct sdn_zones *zones);
 /* Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code sdn_find_zone_here(struct sdn *sdn, const char *name,
-                                                const Atoll__Sdn__V1__Zone **ret_zone, struct atl_error *err);
+enum atl_code sdn_find_zone_here(struct sdn *sdn, const char *name, const Atoll__Sdn__V1__Zone **ret_zone,
+                                 struct atl_error *err);
 /* Checks the pending files. Errors: ATL_E_STATE, whose text starts with `outcome`. */
-ATL_MUST_CHECK enum atl_code sdn_check_files(struct sdn *sdn, const char *outcome, struct atl_arena *arena,
-                                             struct atl_error *err);
+enum atl_code sdn_check_files(struct sdn *sdn, const char *outcome, struct atl_arena *arena,
+                              struct atl_error *err);
 /* Returns a message of this table, whose only field is a list with these rows. */
 ProtobufCMessage *sdn_make_list(const struct atl_message *table, void *rows, size_t count,
                                 struct atl_arena *arena);

@@ -80,7 +80,7 @@ static void answer(const struct sdn_zones *zones, struct atl_request *request)
         if (!problems.items[i].is_error && reply.n_warning < PROBLEMS_NAMED)
             pb_sdn_sync_reply_add_warning(&reply, arena, NULL, text);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 void sdn_waiters_answer(struct sdn_zones *zones)

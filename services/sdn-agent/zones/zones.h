@@ -31,7 +31,7 @@ const char *sdn_zones_vnet_fault(struct sdn *sdn, const char *bridge, struct atl
 bool sdn_zones_are_current(struct sdn *sdn);
 void sdn_zones_on_kernel_change(struct sdn_zones *zones);
 /* Removes the links, addresses and rules of all zones. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code sdn_zones_teardown(const struct sdn *sdn, struct atl_error *err);
+enum atl_code sdn_zones_teardown(const struct sdn *sdn, struct atl_error *err);
 
 /* The zones and fabrics of this node, for the status view. */
 struct sdn_zone_states {

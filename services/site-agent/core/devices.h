@@ -41,8 +41,8 @@ struct site_devices {
 struct site_devices site_devices_read(const char *type, const struct atl_params *all,
                                       struct atl_arena *arena);
 /* Fails with the cause if this version cannot decode an interface, which a restore must rewrite. */
-ATL_MUST_CHECK enum atl_code site_devices_check(const char *type, const struct site_devices *devices,
-                                                struct atl_arena *arena, struct atl_error *err);
+enum atl_code site_devices_check(const char *type, const struct site_devices *devices,
+                                 struct atl_arena *arena, struct atl_error *err);
 /* Writes the devices as the JSON object that the state of a plan stores. */
 char *site_devices_to_text(const struct site_devices *devices, struct atl_arena *arena);
 /* Reads that object. text may be NULL. */

@@ -22,17 +22,14 @@ const struct atl_message *site_guest_table(const char *type);
 struct site_guest_settings site_guest_settings_from_reply(const ProtobufCMessage *reply,
                                                           struct atl_arena *arena);
 /* Reads the current settings in a guest's file. Errors: ATL_E_STATE the text is no such file. */
-ATL_MUST_CHECK enum atl_code site_guest_settings_from_file(const char *type, const char *file,
-                                                           struct atl_arena *arena,
-                                                           struct site_guest_settings *ret_settings,
-                                                           struct atl_error *err);
+enum atl_code site_guest_settings_from_file(const char *type, const char *file, struct atl_arena *arena,
+                                            struct site_guest_settings *ret_settings, struct atl_error *err);
 /* Writes the settings that this version knows as the file of a guest without a lock or snapshots. */
 char *site_guest_settings_to_file(const struct site_guest_settings *settings, struct atl_arena *arena);
 /* Returns the whole text of a setting, or NULL. */
 const char *site_guest_setting(const struct atl_params *all, const char *name);
 /* Makes the Config of that type out of texts. Errors: ATL_E_STATE, with the setting and the cause. */
-ATL_MUST_CHECK enum atl_code site_guest_decode(const char *type, const struct atl_params *texts,
-                                               struct atl_arena *arena, ProtobufCMessage **ret_config,
-                                               struct atl_error *err);
+enum atl_code site_guest_decode(const char *type, const struct atl_params *texts, struct atl_arena *arena,
+                                ProtobufCMessage **ret_config, struct atl_error *err);
 
 #endif

@@ -8,6 +8,6 @@
  * Accepts equal and neighbouring releases. own: "0.4.1". repoid: "atoll-0.3.0", as a node of the site gives
  * it. Errors: ATL_E_STATE; the text names the release to install first, and the cluster that needs it.
  */
-ATL_MUST_CHECK enum atl_code site_release_check(const char *own, const char *repoid, struct atl_error *err);
+enum atl_code site_release_check(const char *own, const char *repoid, struct atl_error *err);
 
 #endif

@@ -47,8 +47,8 @@ struct site_request {
 const char *site_request_value(const struct site_request *request, const char *name);
 
 /* Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code site_viewer_check(const struct site_viewer *viewer,
-                                               const struct site_request *request, struct atl_error *err);
+enum atl_code site_viewer_check(const struct site_viewer *viewer, const struct site_request *request,
+                                struct atl_error *err);
 
 enum site_sight { SITE_HIDDEN, SITE_REDUCED, SITE_WHOLE };
 enum site_sight site_viewer_sees(const struct site_viewer *viewer, const struct site_row *row);

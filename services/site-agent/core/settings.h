@@ -25,19 +25,18 @@ struct site_addresses {
 };
 
 /* Reads HOST, HOST:PORT, an IPv6 address, or the URL of a page. Errors: ATL_E_INVALID for `field`. */
-ATL_MUST_CHECK enum atl_code site_address_read(const char *text, const char *field, struct atl_arena *arena,
-                                               struct site_address *ret_address, struct atl_error *err);
+enum atl_code site_address_read(const char *text, const char *field, struct atl_arena *arena,
+                                struct site_address *ret_address, struct atl_error *err);
 /* Reads a list of at least one. text may be NULL. */
-ATL_MUST_CHECK enum atl_code site_addresses_read(const char *text, struct atl_arena *arena,
-                                                 struct site_addresses *ret_addresses, struct atl_error *err);
+enum atl_code site_addresses_read(const char *text, struct atl_arena *arena,
+                                  struct site_addresses *ret_addresses, struct atl_error *err);
 
 /* Returns USER@REALM!NAME=SECRET without the blanks and the prefix around it, or NULL. */
 char *site_token_read(const char *text, struct atl_arena *arena);
 
 char *site_invitation_write(const Atoll__Site__V1__Invitation *invitation, struct atl_arena *arena);
 /* Ignores blanks and line breaks, which a mail may add, and the quotes of JSON. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code site_invitation_read(const char *text, struct atl_arena *arena,
-                                                  Atoll__Site__V1__Invitation **ret_invitation,
-                                                  struct atl_error *err);
+enum atl_code site_invitation_read(const char *text, struct atl_arena *arena,
+                                   Atoll__Site__V1__Invitation **ret_invitation, struct atl_error *err);
 
 #endif

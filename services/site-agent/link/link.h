@@ -74,17 +74,17 @@ const char *const *site_link_headers(const struct site_link *link, const Atoll__
 Atoll__Site__V1__Answer *site_link_send(struct site_link *link, const Atoll__Site__V1__Call *call,
                                         struct site_target target, atl_ns timeout, struct atl_arena *arena);
 /* Sends a GET, and reads the answer with site_answer_data(). */
-ATL_MUST_CHECK enum atl_code site_link_get(struct site_link *link, const char *path, json_object **data,
-                                           struct atl_error *err);
+enum atl_code site_link_get(struct site_link *link, const char *path, json_object **data,
+                            struct atl_error *err);
 
 /* Decides about the certificate in the state, without sending the token. Errors: ATL_E_UNAUTHENTICATED. */
-ATL_MUST_CHECK enum atl_code site_link_trust(const struct site_link *link, const struct site_state *state,
-                                             struct atl_error *err);
+enum atl_code site_link_trust(const struct site_link *link, const struct site_state *state,
+                              struct atl_error *err);
 /* For a site with Atoll. Errors: ATL_E_STATE the releases are no neighbours; ATL_E_UNAVAILABLE no answer. */
-ATL_MUST_CHECK enum atl_code site_link_check_release(struct site_link *link, struct atl_error *err);
+enum atl_code site_link_check_release(struct site_link *link, struct atl_error *err);
 /* Tries the link, and sets the type and the authority of `site`. */
-ATL_MUST_CHECK enum atl_code site_link_probe(struct site_link *link, Atoll__Site__V1__Site *site,
-                                             struct atl_arena *arena, struct atl_error *err);
+enum atl_code site_link_probe(struct site_link *link, Atoll__Site__V1__Site *site, struct atl_arena *arena,
+                              struct atl_error *err);
 
 /* Keeps the state and the rows current until the link is closed. */
 void site_link_follow(struct site_link *link);

@@ -161,7 +161,7 @@ static enum atl_code run_upload(struct stream_op *op, struct atl_error *err)
         is_answered ? site_answer_read(reply->status, reply->reason, reply->body.data, arena)
                     : site_answer_failure(SITE_STATUS_BROKEN, err->text, arena);
     const ProtobufCBinaryData packed = atl_pack(&answer->base, arena);
-    (void)!atl_write_all(op->fd, packed.data, packed.len);
+    (void)atl_write_all(op->fd, packed.data, packed.len);
 
     /* After a refusal, unread bytes would reset the connection before the client has the answer. */
     char rest[PIECE];

@@ -35,18 +35,16 @@ struct site_reader {
 };
 
 /* *ret_need is NULL if the site has no such object. */
-ATL_MUST_CHECK enum atl_code site_reader_object(struct site_reader *reader, enum site_kind kind,
-                                                const char *name, Atoll__Recovery__V1__Need **ret_need,
-                                                struct atl_error *err);
+enum atl_code site_reader_object(struct site_reader *reader, enum site_kind kind, const char *name,
+                                 Atoll__Recovery__V1__Need **ret_need, struct atl_error *err);
 /* Reads the permissions on the guest `vmid`. The need gets the member's id as its name. */
-ATL_MUST_CHECK enum atl_code site_reader_permissions(struct site_reader *reader, uint32_t vmid,
-                                                     const Atoll__Recovery__V1__Member *member,
-                                                     Atoll__Recovery__V1__Need **ret_need,
-                                                     struct atl_error *err);
+enum atl_code site_reader_permissions(struct site_reader *reader, uint32_t vmid,
+                                      const Atoll__Recovery__V1__Member *member,
+                                      Atoll__Recovery__V1__Need **ret_need, struct atl_error *err);
 /* The option `enable` of a cluster's firewall. */
 enum site_firewall { SITE_FIREWALL_OFF, SITE_FIREWALL_UNSET, SITE_FIREWALL_ON };
-ATL_MUST_CHECK enum atl_code site_reader_switch(const struct site_api *api, enum site_firewall *ret_switch,
-                                                struct atl_error *err);
+enum atl_code site_reader_switch(const struct site_api *api, enum site_firewall *ret_switch,
+                                 struct atl_error *err);
 
 /* Writes a request as URL-encoded parameters. */
 char *site_form_write(const struct atl_rpc *rpc, const ProtobufCMessage *request, struct atl_arena *arena);

@@ -30,7 +30,7 @@ typedef enum atl_code site_entries_fn(const struct site_api *api, const char *na
 site_entries_fn site_list_set_entries, site_list_group_rules;
 
 /* Adds the rules of a guest, and the entries of all its sets. They have no request. */
-ATL_MUST_CHECK enum atl_code site_list_guest_entries(const struct site_guest *guest,
-                                                     struct site_objects *list, struct atl_error *err);
+enum atl_code site_list_guest_entries(const struct site_guest *guest, struct site_objects *list,
+                                      struct atl_error *err);
 
 #endif

@@ -50,7 +50,7 @@ static enum atl_code review_plans(struct atl_oneshot *call, const void *, struct
     const Atoll__Recovery__V1__Report *last = site_report_read(&run, 0);
     run.skips_start_checks = last != NULL && last->head->error == NULL;
     if (site_run_find_owner(&run) == NULL) /* a run that begins later makes the saves of this check fail */
-        (void)!site_run_perform(&run, &(struct atl_error){0}); /* the report has the result */
+        (void)site_run_perform(&run, &(struct atl_error){0}); /* the report has the result */
     return ATL_OK;
 }
 

@@ -85,17 +85,17 @@ struct site_run {
 
 #define SITE_RUN_AT_EXIT ATL_CLEANUP(site_run_done)
 /* Reads the plan and its state into a zeroed run. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code site_run_open(struct site_run *run, struct atl_oneshot *call, const char *plan,
-                                           struct atl_error *err);
+enum atl_code site_run_open(struct site_run *run, struct atl_oneshot *call, const char *plan,
+                            struct atl_error *err);
 void site_run_done(struct site_run *run);
 /* Returns the type of the task that works on the plan, or NULL. */
 const char *site_run_find_owner(struct site_run *run);
 /* Fails as site_run_claim() would, without waiting. Errors: ATL_E_CONFLICT. */
-ATL_MUST_CHECK enum atl_code site_run_check_owner(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_check_owner(struct site_run *run, struct atl_error *err);
 /* Makes this task the owner. Errors: ATL_E_CONFLICT another run lasts. */
-ATL_MUST_CHECK enum atl_code site_run_claim(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_claim(struct site_run *run, struct atl_error *err);
 /* Errors: ATL_E_CONFLICT another task has taken the plan over, so this one must not act any more. */
-ATL_MUST_CHECK enum atl_code site_run_save(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_save(struct site_run *run, struct atl_error *err);
 /* True if a guest is here, or on its way. */
 bool site_run_has_moved(const struct site_run *run);
 
@@ -113,24 +113,24 @@ void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run,
 /* vmid: its id at the site. Returns NULL if the plan has no such guest. */
 const Atoll__Recovery__V1__Member *site_run_find_member(const struct site_run *run, uint32_t vmid);
 /* Reads the guests and what they need from the site. Without an answer, the plan keeps what it knows. */
-ATL_MUST_CHECK enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err);
+enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err);
 /* Returns the guests of an index that a plan could take. */
 struct site_members site_members_read(const struct atl_map *guests, struct atl_arena *arena);
 /* Reads what the guests at one site need. guests: its index. The result is in the arena of the call. */
-ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, const struct site_api *api,
-                                                const struct atl_map *guests, struct site_needs *ret_needs,
-                                                struct atl_error *err);
+enum atl_code site_needs_collect(struct site_run *run, const struct site_api *api,
+                                 const struct atl_map *guests, struct site_needs *ret_needs,
+                                 struct atl_error *err);
 /*
  * Sets run->needs, and reports each difference that the run would leave at its target. Fails the guests that
  * would lose their firewall there, or join the pool of other users.
  */
-ATL_MUST_CHECK enum atl_code site_needs_compare(struct site_run *run, struct atl_error *err);
+enum atl_code site_needs_compare(struct site_run *run, struct atl_error *err);
 /* Creates the objects that the target lacks, and updates those of the plan. A failure of one becomes a note.
  */
-ATL_MUST_CHECK enum atl_code site_needs_carry(struct site_run *run, struct atl_error *err);
+enum atl_code site_needs_carry(struct site_run *run, struct atl_error *err);
 /* Renames the pools in the guest's own rules by pool-map. Call it only right after a restore. */
-ATL_MUST_CHECK enum atl_code site_needs_map_rules(struct site_run *run, const struct site_guest *guest,
-                                                  struct atl_error *err);
+enum atl_code site_needs_map_rules(struct site_run *run, const struct site_guest *guest,
+                                   struct atl_error *err);
 /* Gives a guest that has arrived its pool and its permissions. A failure becomes a note. */
 void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_run);
 
@@ -139,30 +139,27 @@ void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_
 /* Reports the guests that run at both sites, and the old guests without a lock. */
 void site_claims_review(struct site_run *run);
 /* Adds the guests that are here to the claims, in the transaction that removes their plan. */
-ATL_MUST_CHECK enum atl_code site_claims_take_over(struct site_run *run, struct atl_txn *txn,
-                                                   struct atl_error *err);
+enum atl_code site_claims_take_over(struct site_run *run, struct atl_txn *txn, struct atl_error *err);
 
 /* --- setup.c --- */
 
 /* Creates the stores, storages, key and jobs of a new plan, and names the sync job in it. It can be repeated.
  */
-ATL_MUST_CHECK enum atl_code site_setup_create(struct site_run *run,
-                                               const Atoll__Recovery__V1__CreateRequest *in,
-                                               struct atl_error *err);
+enum atl_code site_setup_create(struct site_run *run, const Atoll__Recovery__V1__CreateRequest *in,
+                                struct atl_error *err);
 
 /* --- survey.c --- */
 
 /* Lists the guests of the run, with their steps. */
 void site_run_list_guest_runs(struct site_run *run);
 /* Finds the backup and the node of each guest, or fails that guest. It changes nothing. */
-ATL_MUST_CHECK enum atl_code site_run_survey(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_survey(struct site_run *run, struct atl_error *err);
 /* True if the steps that are left overwrite a guest at the target. */
 bool site_guest_run_overwrites(const struct site_guest_run *guest_run);
 /* Returns the configuration in the guest's backup, and its text. ret_file may be NULL. */
-ATL_MUST_CHECK enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
-                                                        const char *node,
-                                                        struct site_guest_settings *ret_settings,
-                                                        const char **ret_file, struct atl_error *err);
+enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run, const char *node,
+                                         struct site_guest_settings *ret_settings, const char **ret_file,
+                                         struct atl_error *err);
 
 /* --- driver.c --- */
 
@@ -174,8 +171,7 @@ void site_guest_run_await(struct site_guest_run *guest_run, const struct site_ap
 
 constexpr int SITE_ALL_GROUPS = -1;
 /* Takes the guests of a group through their steps up to `last`. Only a stop of the task is an error. */
-ATL_MUST_CHECK enum atl_code site_run_advance(struct site_run *run, int group, enum site_step last,
-                                              struct atl_error *err);
+enum atl_code site_run_advance(struct site_run *run, int group, enum site_step last, struct atl_error *err);
 
 /* --- source.c, target.c, checks.c and rehearsal.c --- */
 
@@ -185,112 +181,102 @@ site_step_fn site_step_restore, site_step_live_restore, site_step_release, site_
 site_step_fn site_step_verify, site_step_isolate;
 
 /* Backs up all guests that are at the site. */
-ATL_MUST_CHECK enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_back_up(struct site_run *run, struct atl_error *err);
 /* Backs up the guests that this run has brought back, under their own ids. A failure becomes a note. */
 void site_run_back_up_returned(struct site_run *run);
 /* Finds the old guest at a site that was lost. Its node is NULL if the site no longer has it. */
-ATL_MUST_CHECK enum atl_code site_member_find_old(struct site_run *run,
-                                                  const Atoll__Recovery__V1__Member *member,
-                                                  const struct atl_map *guests, struct site_guest *ret_old,
-                                                  struct atl_error *err);
+enum atl_code site_member_find_old(struct site_run *run, const Atoll__Recovery__V1__Member *member,
+                                   const struct atl_map *guests, struct site_guest *ret_old,
+                                   struct atl_error *err);
 /* Stops and locks that guest. The caller saves the member. guests: the index of the site. */
-ATL_MUST_CHECK enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
-                                               const struct atl_map *guests, struct atl_error *err);
+enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
+                                const struct atl_map *guests, struct atl_error *err);
 
 /* Creates the closed bridges. */
-ATL_MUST_CHECK enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err);
+enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err);
 /* Returns the setting of an interface on its closed bridge. */
 const char *site_rehearsal_network(struct site_run *run, const struct site_device *device);
 const char *site_rehearsal_tag(struct site_run *run);
 /* Removes the copies and bridges, also those of an earlier run. */
-ATL_MUST_CHECK enum atl_code site_rehearsal_remove(struct site_run *run, struct atl_error *err);
+enum atl_code site_rehearsal_remove(struct site_run *run, struct atl_error *err);
 
 /* --- way_back.c and mounts.c --- */
 
 /* Leads the storages of a return to the plan's namespace. Where they cannot have one, it adds a note. */
-ATL_MUST_CHECK enum atl_code site_way_back_open(struct site_run *run, struct atl_error *err);
+enum atl_code site_way_back_open(struct site_run *run, struct atl_error *err);
 /* Removes the storages of that namespace, also those of an earlier run. */
-ATL_MUST_CHECK enum atl_code site_way_back_close(struct site_run *run, struct atl_error *err);
+enum atl_code site_way_back_close(struct site_run *run, struct atl_error *err);
 /* Attaches guest_run->old_mounts. Call it only right after a restore, which has left them unused. */
-ATL_MUST_CHECK enum atl_code site_guest_run_attach_old(const struct site_guest_run *guest_run,
-                                                       struct atl_error *err);
+enum atl_code site_guest_run_attach_old(const struct site_guest_run *guest_run, struct atl_error *err);
 
 /* --- guests.c --- */
 
 /* Lists the tasks of a guest. source: "active" or "all". type may be NULL. */
-ATL_MUST_CHECK enum atl_code site_guest_list_tasks(const struct site_guest *guest, const char *source,
-                                                   const char *type,
-                                                   const Atoll__Task__V1__ListReply **ret_tasks,
-                                                   struct atl_error *err);
+enum atl_code site_guest_list_tasks(const struct site_guest *guest, const char *source, const char *type,
+                                    const Atoll__Task__V1__ListReply **ret_tasks, struct atl_error *err);
 /* Reads the file of a guest of this cluster from the tree. */
-ATL_MUST_CHECK enum atl_code site_guest_read_file(const struct site_guest *guest, struct atl_file *ret_file,
-                                                  struct atl_error *err);
+enum atl_code site_guest_read_file(const struct site_guest *guest, struct atl_file *ret_file,
+                                   struct atl_error *err);
 /* Finds a task that works on the guest. *ret_upid is NULL if there is none. */
-ATL_MUST_CHECK enum atl_code site_guest_find_task(const struct site_guest *guest, const char **ret_upid,
-                                                  struct atl_error *err);
+enum atl_code site_guest_find_task(const struct site_guest *guest, const char **ret_upid,
+                                   struct atl_error *err);
 /* Waits until there is none, such as one that an interrupted run has left. */
-ATL_MUST_CHECK enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_error *err);
+enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_error *err);
 /* Locks a stopped guest, and marks it as a copy of the plan. */
-ATL_MUST_CHECK enum atl_code site_guest_hold(struct site_run *run, const struct site_guest *guest,
-                                             struct atl_error *err);
+enum atl_code site_guest_hold(struct site_run *run, const struct site_guest *guest, struct atl_error *err);
 /* Removes that lock, and returns the tags. ret_tags may be NULL. Errors: ATL_E_CONFLICT the guest has another
  * lock. */
-ATL_MUST_CHECK enum atl_code site_guest_unlock(struct site_run *run, const struct site_guest *guest,
-                                               const char **ret_tags, struct atl_error *err);
+enum atl_code site_guest_unlock(struct site_run *run, const struct site_guest *guest, const char **ret_tags,
+                                struct atl_error *err);
 /* Returns the state that HA wants for the guest, or "" if it has no resource. */
-ATL_MUST_CHECK enum atl_code site_guest_read_ha(const struct site_guest *guest, const char **ret_state,
-                                                struct atl_error *err);
+enum atl_code site_guest_read_ha(const struct site_guest *guest, const char **ret_state,
+                                 struct atl_error *err);
 /* Creates the resource if it is missing, except for the state "ignored". */
-ATL_MUST_CHECK enum atl_code site_guest_set_ha(const struct site_guest *guest, const char *state,
-                                               struct atl_error *err);
+enum atl_code site_guest_set_ha(const struct site_guest *guest, const char *state, struct atl_error *err);
 
 /* --- storages.c --- */
 
-ATL_MUST_CHECK enum atl_code site_storage_read(const struct site_api *api, const char *storage,
-                                               const Atoll__Storage__V1__Config **ret_config,
-                                               struct atl_error *err);
+enum atl_code site_storage_read(const struct site_api *api, const char *storage,
+                                const Atoll__Storage__V1__Config **ret_config, struct atl_error *err);
 /* Lists the backups on a storage. vmid 0: those of all guests. ret_backups may be NULL. */
-ATL_MUST_CHECK enum atl_code site_storage_list_backups(
-    const struct site_api *api, const char *node, const char *storage, uint32_t vmid,
-    const Atoll__Storage__V1__ListContentReply **ret_backups, struct atl_error *err);
+enum atl_code site_storage_list_backups(const struct site_api *api, const char *node, const char *storage,
+                                        uint32_t vmid,
+                                        const Atoll__Storage__V1__ListContentReply **ret_backups,
+                                        struct atl_error *err);
 
 /* --- sync.c; these do nothing for a plan without a sync job --- */
 
 /* For a return, sets the storage that leads to the other site's store. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code site_sync_check(struct site_run *run, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
+enum atl_code site_sync_check(struct site_run *run, struct atl_error *err);
+enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
 /* Returns a text if the job fills another namespace than the plan reads, and otherwise NULL. */
 const char *site_sync_find_mismatch(struct site_run *run);
 /* Reports a job that fails, has no schedule, or fills another namespace than the plan reads. */
 void site_sync_review(struct site_run *run);
 /* Returns the schedule of the job, or NULL. */
-ATL_MUST_CHECK enum atl_code site_sync_read_schedule(struct site_run *run, const char **ret_schedule,
-                                                     struct atl_error *err);
-ATL_MUST_CHECK enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err);
+enum atl_code site_sync_read_schedule(struct site_run *run, const char **ret_schedule, struct atl_error *err);
+enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err);
 /* Gives the job its schedule back, and does not save the state. */
-ATL_MUST_CHECK enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err);
+enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err);
 /* If the plan's storage leads to a bucket that one of the hosts has attached, reads its newest backups. */
-ATL_MUST_CHECK enum atl_code site_sync_refresh(struct site_run *run, const struct site_hosts *hosts,
-                                               struct atl_error *err);
+enum atl_code site_sync_refresh(struct site_run *run, const struct site_hosts *hosts, struct atl_error *err);
 
 /* --- preview.c --- */
 
 /* Adds what the run would do after its survey. */
-ATL_MUST_CHECK enum atl_code site_preview_run(struct site_run *run, struct atl_error *err);
+enum atl_code site_preview_run(struct site_run *run, struct atl_error *err);
 /* Answers the preview of the plan's deletion. */
-ATL_MUST_CHECK enum atl_code site_preview_deletion(struct atl_oneshot *call, const char *plan,
-                                                   struct atl_error *err);
+enum atl_code site_preview_deletion(struct atl_oneshot *call, const char *plan, struct atl_error *err);
 
 /* --- verbs.c --- */
 
 /* Returns the index of the site. */
-ATL_MUST_CHECK enum atl_code site_run_read_site(struct site_run *run, struct atl_map *ret_guests,
-                                                struct atl_error *err);
+enum atl_code site_run_read_site(struct site_run *run, struct atl_map *ret_guests, struct atl_error *err);
 /* Stops and locks all old guests that need it. Fails if the site does not answer. */
-ATL_MUST_CHECK enum atl_code site_run_fence(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_fence(struct site_run *run, struct atl_error *err);
 /* Does the work of run->verb, and writes its report. Outside a task, only a check is possible. */
-ATL_MUST_CHECK enum atl_code site_run_perform(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_perform(struct site_run *run, struct atl_error *err);
 /* Answers the preview of a move, a recovery or a return. */
-ATL_MUST_CHECK enum atl_code site_run_answer_preview(struct site_run *run, struct atl_error *err);
+enum atl_code site_run_answer_preview(struct site_run *run, struct atl_error *err);
 
 #endif

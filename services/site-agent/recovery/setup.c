@@ -170,7 +170,7 @@ static enum atl_code share_account(const struct setup *setup, char *key, struct 
     const struct site_token token = {.user =
                                          atl_arena_format(&run->scratch, "store-%s@pve", setup->there.name),
                                      .name = setup->there.name};
-    (void)!site_token_delete(&run->there, &token); /* an earlier attempt may have ended after this */
+    (void)site_token_delete(&run->there, &token); /* an earlier attempt may have ended after this */
     ATL_TRY(site_token_create(&run->there, &token, &text, err));
     auto config = pb_storage_config();
     pb_storage_config_set_password(&config, strchr(text, '=') + 1);

@@ -28,7 +28,7 @@ static const void *read_reply(const struct atl_rpc *rpc, const char *text, struc
 
 static void use_devices(const char *type, struct site_devices devices, struct atl_arena *arena)
 {
-    (void)!site_devices_check(type, &devices, arena, NULL);
+    (void)site_devices_check(type, &devices, arena, NULL);
     (void)site_mapping_pairs(&(struct site_mapping){"a:b,c", "v:w", &devices}, &devices, SITE_DISK, arena);
 }
 
@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_JSON_AT_EXIT json_object *list = NULL;
     for (long status = 200; status <= 400; status += 200) {
         const Atoll__Site__V1__Answer *answer = site_answer_read(status, "", text, &arena);
-        (void)!site_answer_data(answer, &list, NULL);
+        (void)site_answer_data(answer, &list, NULL);
         (void)site_answer_task(answer, &arena);
     }
     read_lists(list, text);
@@ -68,7 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     Atoll__Site__V1__Invitation *invitation = NULL;
     struct site_addresses addresses = {0};
-    (void)!site_invitation_read(text, &arena, &invitation, NULL);
+    (void)site_invitation_read(text, &arena, &invitation, NULL);
     if (site_addresses_read(text, &arena, &addresses, NULL) == ATL_OK)
         atl_assert(strpbrk(addresses.items[0].authority, "/@?# \r\n") == NULL);
     atl_assert(strpbrk(site_token_read(text, &arena) ?: "", "\r\n") == NULL);

@@ -29,21 +29,20 @@ struct site_api {
 /* site may be NULL or "local". The person is the user of the call or task. */
 struct site_api site_api_of(struct atl_oneshot *call, struct atl_arena *scratch, const char *site);
 /* Errors: ATL_E_DENIED the person lacks the role Administrator there. */
-ATL_MUST_CHECK enum atl_code site_api_require_admin(const struct site_api *api, struct atl_error *err);
+enum atl_code site_api_require_admin(const struct site_api *api, struct atl_error *err);
 
 /* Returns a client in the scratch. A site's answers are read as pure/codec/remote.h describes. */
 const struct atl_client *site_client(const struct site_api *api);
 /* Calls a method of this cluster that has no path, as config-store. ret_output may be NULL. */
-ATL_MUST_CHECK enum atl_code site_api_send(const struct site_api *api, const char *node,
-                                           const struct atl_rpc *rpc, const ProtobufCMessage *input,
-                                           const ProtobufCMessage **ret_output, struct atl_error *err);
+enum atl_code site_api_send(const struct site_api *api, const char *node, const struct atl_rpc *rpc,
+                            const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
+                            struct atl_error *err);
 
 /* Reads what this cluster knows about the link to the site, without asking the site. */
-ATL_MUST_CHECK enum atl_code site_api_read_link(const struct site_api *api,
-                                                const Atoll__Site__V1__SiteRow **ret_link,
-                                                struct atl_error *err);
+enum atl_code site_api_read_link(const struct site_api *api, const Atoll__Site__V1__SiteRow **ret_link,
+                                 struct atl_error *err);
 /* Asks for the version, to learn whether the site answers. */
-ATL_MUST_CHECK enum atl_code site_api_ping(const struct site_api *api, struct atl_error *err);
+enum atl_code site_api_ping(const struct site_api *api, struct atl_error *err);
 /* Formats a guest's id. */
 const char *site_format_id(struct atl_arena *arena, uint32_t vmid);
 
@@ -62,35 +61,32 @@ struct atl_guest_ref site_guest_ref(const struct site_guest *guest);
 /* Expands to the two arguments `client` and `guest` of the functions in client/guest.h. */
 #define SITE_GUEST(guest) site_guest_client(guest), site_guest_ref(guest)
 /* is_current: without the pending changes. */
-ATL_MUST_CHECK enum atl_code site_guest_read_settings(const struct site_guest *guest, bool is_current,
-                                                      struct site_guest_settings *ret_settings,
-                                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs,
-                                             struct atl_error *err);
+enum atl_code site_guest_read_settings(const struct site_guest *guest, bool is_current,
+                                       struct site_guest_settings *ret_settings, struct atl_error *err);
+enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs, struct atl_error *err);
 
 /* Maps the ids of the guests to their Atoll__Cluster__V1__ResourcesRow. */
-ATL_MUST_CHECK enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *ret_index,
-                                                   struct atl_error *err);
+enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *ret_index,
+                                    struct atl_error *err);
 /* The same from the memory of the view, which keeps the last state of a site that is away. */
-ATL_MUST_CHECK enum atl_code site_api_index_seen(const struct site_api *api, struct atl_map *ret_index,
-                                                 struct atl_error *err);
+enum atl_code site_api_index_seen(const struct site_api *api, struct atl_map *ret_index,
+                                  struct atl_error *err);
 /* Finds a guest in such an index. The texts are in the arena of the call. Its node is NULL if it is missing.
  */
 struct site_guest site_guest_find(const struct site_api *api, const struct atl_map *index, uint32_t vmid);
-ATL_MUST_CHECK enum atl_code site_api_list_nodes(const struct site_api *api,
-                                                 const Atoll__Cluster__V1__ListNodesReply **ret_nodes,
-                                                 struct atl_error *err);
+enum atl_code site_api_list_nodes(const struct site_api *api,
+                                  const Atoll__Cluster__V1__ListNodesReply **ret_nodes,
+                                  struct atl_error *err);
 /* Lists the nodes that answer, the one with the most free memory first. */
-ATL_MUST_CHECK enum atl_code site_api_list_hosts(const struct site_api *api, struct site_hosts *ret_hosts,
-                                                 struct atl_error *err);
+enum atl_code site_api_list_hosts(const struct site_api *api, struct site_hosts *ret_hosts,
+                                  struct atl_error *err);
 
 /* --- start_check.c --- */
 
 /* Runs the checks of a start for a guest that its node does not have yet. Errors: ATL_E_UNIMPLEMENTED. */
-ATL_MUST_CHECK enum atl_code site_guest_check_start(const struct site_guest *guest, const char *file,
-                                                    const struct site_devices *devices,
-                                                    const Atoll__Start__V1__Verdict **ret_verdict,
-                                                    struct atl_error *err);
+enum atl_code site_guest_check_start(const struct site_guest *guest, const char *file,
+                                     const struct site_devices *devices,
+                                     const Atoll__Start__V1__Verdict **ret_verdict, struct atl_error *err);
 
 /* --- tokens.c --- */
 
@@ -104,9 +100,9 @@ struct site_token {
 /* Returns a token with a random name for a move. owner is a user, or a token of that user. */
 struct site_token site_token_for_move(const char *owner, int64_t life_s, struct atl_arena *arena);
 /* Returns USER!NAME=SECRET in the scratch. */
-ATL_MUST_CHECK enum atl_code site_token_create(const struct site_api *api, const struct site_token *token,
-                                               const char **ret_text, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code site_token_delete(const struct site_api *api, const struct site_token *token);
+enum atl_code site_token_create(const struct site_api *api, const struct site_token *token,
+                                const char **ret_text, struct atl_error *err);
+enum atl_code site_token_delete(const struct site_api *api, const struct site_token *token);
 
 /* --- tasks.c --- */
 
@@ -116,13 +112,12 @@ struct site_progress {
     const char *text; /* never NULL */
 };
 /* Errors: ATL_E_UNKNOWN the task has failed, with its message; those of the call. */
-ATL_MUST_CHECK enum atl_code site_task_poll(const struct site_api *api, const char *upid,
-                                            struct site_progress *ret_progress, struct atl_error *err);
+enum atl_code site_task_poll(const struct site_api *api, const char *upid, struct site_progress *ret_progress,
+                             struct atl_error *err);
 void site_task_stop(const struct site_api *api, const char *upid);
 /* Waits as atl_client_wait_task() does, with two minutes of patience, and passes a stop on. upid may be NULL,
  * which is an error. */
-ATL_MUST_CHECK enum atl_code site_api_wait_task(const struct site_api *api, const char *upid,
-                                                struct atl_error *err);
+enum atl_code site_api_wait_task(const struct site_api *api, const char *upid, struct atl_error *err);
 
 /* --- section files --- */
 
@@ -130,11 +125,10 @@ struct site_file {
     struct atl_file file;
     struct atl_objects objects;
 };
-ATL_MUST_CHECK enum atl_code site_file_read(struct atl_oneshot *call, const struct atl_collection *collection,
-                                            struct site_file *file, struct atl_error *err);
+enum atl_code site_file_read(struct atl_oneshot *call, const struct atl_collection *collection,
+                             struct site_file *file, struct atl_error *err);
 /* Adds the changed file and the secret to the transaction, and commits it. */
-ATL_MUST_CHECK enum atl_code site_file_commit(struct atl_oneshot *call, const struct site_file *file,
-                                              const struct atl_change *change, struct atl_txn *txn,
-                                              struct atl_error *err);
+enum atl_code site_file_commit(struct atl_oneshot *call, const struct site_file *file,
+                               const struct atl_change *change, struct atl_txn *txn, struct atl_error *err);
 
 #endif

@@ -26,13 +26,12 @@ struct site_endpoint {
     const char *token;       /* USER!NAME=SECRET */
 };
 /* Starts the remote migration of the guest. A move between two sites of Atoll uses it too. */
-ATL_MUST_CHECK enum atl_code site_move_start_migration(const struct site_tunnel_move *move,
-                                                       struct site_endpoint endpoint, bool vm_may_run,
-                                                       const char **ret_upid, struct atl_error *err);
+enum atl_code site_move_start_migration(const struct site_tunnel_move *move, struct site_endpoint endpoint,
+                                        bool vm_may_run, const char **ret_upid, struct atl_error *err);
 
 /* The source connects to the address with a token of `owner`, which has only the rights for this move. */
-ATL_MUST_CHECK enum atl_code site_tunnel_transfer(const struct site_tunnel_move *move, const char *owner,
-                                                  const struct site_address *address, const char *fingerprint,
-                                                  struct atl_error *err);
+enum atl_code site_tunnel_transfer(const struct site_tunnel_move *move, const char *owner,
+                                   const struct site_address *address, const char *fingerprint,
+                                   struct atl_error *err);
 
 #endif

@@ -80,7 +80,7 @@ static enum atl_code create_account(const struct site_api *here, const char *use
         grant_user(here, user, "/", "Administrator", err) != ATL_OK) {
         auto deletion = pb_access_delete_user_request();
         pb_access_delete_user_request_set_userid(&deletion, user);
-        (void)!ATL_CALL(client, access_v1_Access_DeleteUser, &deletion, NULL, NULL);
+        (void)ATL_CALL(client, access_v1_Access_DeleteUser, &deletion, NULL, NULL);
         return err->code;
     }
     *ret_token = atl_arena_strdup(here->call->arena, token);

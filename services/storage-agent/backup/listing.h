@@ -27,22 +27,20 @@ struct storage_backups {
 };
 
 /* Lists the backups by guest, newest first, and marks them for the retention (NULL keeps all). */
-ATL_MUST_CHECK enum atl_code storage_backups_list(struct storage_backups *backups, const char *retention,
-                                                  struct atl_error *err);
-ATL_MUST_CHECK enum atl_code storage_backups_remove(const struct storage_backups *backups,
-                                                    const struct storage_backup *backup,
-                                                    struct atl_error *err);
+enum atl_code storage_backups_list(struct storage_backups *backups, const char *retention,
+                                   struct atl_error *err);
+enum atl_code storage_backups_remove(const struct storage_backups *backups,
+                                     const struct storage_backup *backup, struct atl_error *err);
 
 /*
  * Checks that the job's volume can be protected without exceeding max-protected-backups. is_limited: the user
  * lacks Datastore.Allocate, so the default is 5. Errors: ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited);
+enum atl_code storage_check_protected_limit(struct storage_job *job, bool is_limited);
 
 /* Refuses a change that takes the content backup from the storage of a job. Call it in the loop. */
-ATL_MUST_CHECK enum atl_code storage_check_backup_jobs(struct storage_job *job,
-                                                       const struct storage_definition *storage,
-                                                       const Atoll__Storage__V1__UpdateRequest *update);
+enum atl_code storage_check_backup_jobs(struct storage_job *job, const struct storage_definition *storage,
+                                        const Atoll__Storage__V1__UpdateRequest *update);
 
 void storage_serve_inventory(struct storage_agent *agent); /* rpc_inventory.c */
 void storage_serve_pruning(struct storage_agent *agent);   /* rpc_prune.c */

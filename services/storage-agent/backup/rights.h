@@ -9,8 +9,8 @@
 struct storage_inventory *storage_read_owners(struct storage_job *job, uint32_t vmid);
 
 /* Checks that the caller may use a backup on the job's storage. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code storage_check_backup(struct storage_job *job, struct storage_inventory *owners,
-                                                  const struct storage_backup *backup, struct atl_error *err);
+enum atl_code storage_check_backup(struct storage_job *job, struct storage_inventory *owners,
+                                   const struct storage_backup *backup, struct atl_error *err);
 
 /* Describes the job's volume, which is a backup. The texts live in the job's arena. Any thread may call it.
  */

@@ -67,7 +67,7 @@ static void release_inventory(struct inventory_op *op)
     }
     const Atoll__Backup__V1__InventoryList list =
         (lists_guests ? storage_inventory_guests : storage_inventory_backups)(&inventory);
-    atl_request_reply(op->request, &list.base);
+    (void)atl_request_reply(op->request, &list.base);
 }
 
 static void on_source_listed(const struct atl_reply *reply, void *user)

@@ -25,8 +25,7 @@ struct storage_server_change *storage_server_prepare(struct storage_job *job, co
  * Logs in to the server of a new storage (job->storage), chooses the namespace, and continues the encryption
  * of the backups that it finds there. Blocks.
  */
-ATL_MUST_CHECK enum atl_code storage_server_probe(struct storage_job *job,
-                                                  struct storage_server_change *change);
+enum atl_code storage_server_probe(struct storage_job *job, struct storage_server_change *change);
 
 /* Adds the files of the secrets to the transaction. job->config is the configuration before the change. */
 void storage_server_write(struct storage_job *job, const struct storage_server_change *change,
@@ -41,9 +40,8 @@ char *storage_server_report(struct storage_job *job, const struct storage_server
  */
 void storage_read_secrets(const struct storage_agent *agent, struct storage_config *config,
                           struct atl_arena *arena);
-ATL_MUST_CHECK enum atl_code storage_fetch_password(struct atl_task *task, struct storage_config *config,
-                                                    const char *id, struct atl_arena *arena,
-                                                    struct atl_error *err);
+enum atl_code storage_fetch_password(struct atl_task *task, struct storage_config *config, const char *id,
+                                     struct atl_arena *arena, struct atl_error *err);
 
 void storage_rpc_scan_pbs(struct storage_agent *agent, struct atl_request *request,
                           const Atoll__Storage__V1__ScanPbsRequest *in);

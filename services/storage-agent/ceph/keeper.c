@@ -120,7 +120,7 @@ static void on_noout_due(struct atl_request *request, bool cancelled, void *user
     }
     struct atl_error error = {0};
     if (keeper->failure[0] == '\0')
-        atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
+        (void)atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
     else if (atl_fail(&error, ATL_E_IO, NULL, "%s", keeper->failure) != ATL_OK)
         atl_request_fail(request, &error, NULL);
 }

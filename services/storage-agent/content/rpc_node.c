@@ -567,7 +567,7 @@ static void delay_end(struct delayed *delayed, bool ended)
     atl_request_on_cancel(delayed->request, NULL, NULL);
     atl_timer_free(delayed->timer);
     reply.upid = ended ? NULL : delayed->upid;
-    atl_request_reply(delayed->request, &reply.base);
+    (void)atl_request_reply(delayed->request, &reply.base);
 }
 
 static void poll_delayed_task(void *user)

@@ -509,7 +509,7 @@ void storage_rpc_upload_cancel(struct storage_agent *agent, struct atl_request *
     struct stream *stream = find_handle(agent->uploads, params->handle);
     if (stream != NULL && stream->state != STREAM_CLAIMED)
         stream_refuse(stream, "the request was interrupted or rejected");
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code check_upload(struct storage_job *job, const Atoll__Storage__V1__UploadRequest *upload,

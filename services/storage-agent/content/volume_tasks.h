@@ -17,9 +17,9 @@ void storage_rpc_import_stream(struct storage_agent *agent, struct atl_request *
 /* rpc_tunnel.c */
 void storage_serve_tunnel(struct storage_agent *agent);
 /* Errors: ATL_E_INVALID the storage takes no such volume, or its name has no owner or has a base. */
-ATL_MUST_CHECK enum atl_code storage_check_new_disk(const struct storage_definition *storage,
-                                                    const struct storage_volume *volume, const char *field,
-                                                    struct atl_error *err);
+enum atl_code storage_check_new_disk(const struct storage_definition *storage,
+                                     const struct storage_volume *volume, const char *field,
+                                     struct atl_error *err);
 
 /* task_copy.c, task_export.c, task_import.c */
 atl_task_fn storage_copy_task, storage_export_task, storage_import_task;
@@ -32,8 +32,7 @@ struct storage_meter {
     atl_ns logged_at;
 };
 /* Sets the task's progress, and logs it every few seconds. Errors: ATL_E_CANCELLED the task was stopped. */
-ATL_MUST_CHECK enum atl_code storage_meter_report(struct storage_meter *meter, uint64_t done_bytes,
-                                                  struct atl_error *err);
+enum atl_code storage_meter_report(struct storage_meter *meter, uint64_t done_bytes, struct atl_error *err);
 
 /* --- stream.c: a stream is the size of the volume in 8 bytes, little-endian, and then its data --- */
 
@@ -60,21 +59,19 @@ bool storage_stream_is_native(const char *text);
 
 typedef enum atl_code storage_stream_fn(struct storage_stream *stream, struct atl_error *err);
 /* Waits for the command to pass its descriptor, finds the storage, and calls fn. */
-ATL_MUST_CHECK enum atl_code storage_stream_run(struct atl_task *task, storage_stream_fn *fn,
-                                                struct atl_error *err);
+enum atl_code storage_stream_run(struct atl_task *task, storage_stream_fn *fn, struct atl_error *err);
 /* Like storage_meter_report(). It also fails if the command has ended. */
-ATL_MUST_CHECK enum atl_code storage_stream_report(struct storage_stream *stream, uint64_t done_bytes,
-                                                   struct atl_error *err);
+enum atl_code storage_stream_report(struct storage_stream *stream, uint64_t done_bytes,
+                                    struct atl_error *err);
 
 /* import_draft.c. The task records its draft, and the agent calls the second function for each ended task. */
-ATL_MUST_CHECK enum atl_code storage_import_note_draft(const struct storage_stream *stream,
-                                                       const struct storage_slot *slot,
-                                                       struct atl_error *err);
+enum atl_code storage_import_note_draft(const struct storage_stream *stream, const struct storage_slot *slot,
+                                        struct atl_error *err);
 void storage_import_task_ended(struct storage_agent *agent, const struct atl_task_info *info);
 
 /* task_native.c. The import fills a slot that was reserved for a stream. */
 storage_stream_fn storage_export_native;
-ATL_MUST_CHECK enum atl_code storage_import_native(struct storage_stream *stream,
-                                                   const struct storage_slot *slot, struct atl_error *err);
+enum atl_code storage_import_native(struct storage_stream *stream, const struct storage_slot *slot,
+                                    struct atl_error *err);
 
 #endif

@@ -97,8 +97,8 @@ struct storage_config {
  * Parses storage.cfg; text is NULL if the file is missing. Invalid lines and sections are kept and are not
  * fatal. Errors: ATL_E_STATE the file is not text.
  */
-ATL_MUST_CHECK enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
-                                                 struct storage_config *ret_config, struct atl_error *err);
+enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
+                                  struct storage_config *ret_config, struct atl_error *err);
 
 /* Adds a warning for each setting that the codec accepts but the storage's type cannot use. */
 void storage_config_check(const struct storage_config *config, struct atl_warnings *warnings);
@@ -107,9 +107,8 @@ void storage_config_check(const struct storage_config *config, struct atl_warnin
 const struct storage_definition *storage_config_find(const struct storage_config *config, const char *id);
 
 /* Errors: ATL_E_ABSENT "storage 'x' does not exist". */
-ATL_MUST_CHECK enum atl_code storage_config_require(const struct storage_config *config, const char *id,
-                                                    const struct storage_definition **ret_storage,
-                                                    struct atl_error *err);
+enum atl_code storage_config_require(const struct storage_config *config, const char *id,
+                                     const struct storage_definition **ret_storage, struct atl_error *err);
 
 /* STORAGE_DIRECT for an unknown type. */
 enum storage_access storage_access_of(const struct storage_definition *storage);
@@ -133,17 +132,15 @@ uint64_t storage_bandwidth_limit(const struct storage_definition *storage, enum 
                                  uint64_t limit_bytes_s);
 
 /* Errors: ATL_E_STATE the source of an import may still use the storage. */
-ATL_MUST_CHECK enum atl_code storage_check_may_delete(const struct storage_definition *storage,
-                                                      struct atl_error *err);
+enum atl_code storage_check_may_delete(const struct storage_definition *storage, struct atl_error *err);
 
 /*
  * Checks that the node can use the storage for this content type (STORAGE_CONTENTS: any).
  * Errors, in this order: ATL_E_STATE "storage 'x' is disabled", "... is not available on node 'y'";
  * ATL_E_UNIMPLEMENTED no driver for its type; ATL_E_INVALID (field) unsupported content type.
  */
-ATL_MUST_CHECK enum atl_code storage_check_usable(const struct storage_definition *storage, const char *node,
-                                                  enum storage_content content, const char *field,
-                                                  struct atl_error *err);
+enum atl_code storage_check_usable(const struct storage_definition *storage, const char *node,
+                                   enum storage_content content, const char *field, struct atl_error *err);
 
 /*
  * Outputs of the three functions below: the new text of the file, and an error for each invalid parameter.
@@ -155,15 +152,14 @@ struct storage_change {
     struct atl_errors *errors;
     struct atl_error *err;
 };
-ATL_MUST_CHECK enum atl_code storage_config_add(const struct storage_config *config,
-                                                const Atoll__Storage__V1__CreateRequest *request,
-                                                struct atl_arena *arena, const struct storage_change *change);
-ATL_MUST_CHECK enum atl_code storage_config_change(const struct storage_config *config,
-                                                   const Atoll__Storage__V1__UpdateRequest *request,
-                                                   struct atl_arena *arena,
-                                                   const struct storage_change *change);
-ATL_MUST_CHECK enum atl_code storage_config_remove(const struct storage_config *config, const char *id,
-                                                   const struct storage_change *change);
+enum atl_code storage_config_add(const struct storage_config *config,
+                                 const Atoll__Storage__V1__CreateRequest *request, struct atl_arena *arena,
+                                 const struct storage_change *change);
+enum atl_code storage_config_change(const struct storage_config *config,
+                                    const Atoll__Storage__V1__UpdateRequest *request, struct atl_arena *arena,
+                                    const struct storage_change *change);
+enum atl_code storage_config_remove(const struct storage_config *config, const char *id,
+                                    const struct storage_change *change);
 
 /* Returns the storage's settings; they are empty if the section has none. */
 const Atoll__Storage__V1__Config *storage_settings(const struct storage_definition *storage);

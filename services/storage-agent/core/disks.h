@@ -23,15 +23,13 @@ void storage_disks_protect(const struct storage_uses *uses, const char *node,
 bool storage_place_holds(const struct storage_place *place, const struct storage_definition *storage,
                          struct atl_arena *arena);
 /* Errors: ATL_E_STATE a guest has a volume there, or an imported storage lies there. */
-ATL_MUST_CHECK enum atl_code storage_place_check_unused(const struct storage_place *place,
-                                                        const struct storage_uses *uses,
-                                                        struct atl_error *err);
+enum atl_code storage_place_check_unused(const struct storage_place *place, const struct storage_uses *uses,
+                                         struct atl_error *err);
 
 /* Plans the request that gives the place a storage. Errors: ATL_E_EXISTS another storage has its name. */
-ATL_MUST_CHECK enum atl_code storage_place_plan_add(const struct storage_place *place,
-                                                    const struct storage_config *config,
-                                                    struct atl_arena *arena, Atoll__Disk__V1__Work *work,
-                                                    struct atl_error *err);
+enum atl_code storage_place_plan_add(const struct storage_place *place, const struct storage_config *config,
+                                     struct atl_arena *arena, Atoll__Disk__V1__Work *work,
+                                     struct atl_error *err);
 /* Plans the request that takes its storage from the node, if it has one. `nodes` are those of the cluster. */
 void storage_place_plan_removal(const struct storage_place *place, const struct storage_config *config,
                                 struct atl_list nodes, struct atl_arena *arena, Atoll__Disk__V1__Work *work);

@@ -33,14 +33,13 @@ size_t storage_names_find(char *const *names, size_t count, const char *name);
  * Plans the transfer of the snapshots after `since` (NULL: from the first) up to `last`. It leaves out
  * temporary snapshots, and those whose names have unusual characters. Errors: ATL_E_ABSENT.
  */
-ATL_MUST_CHECK enum atl_code storage_history_plan(char *const *snapshots, size_t count, const char *since,
-                                                  const char *last, struct atl_arena *arena,
-                                                  struct storage_history *ret_history, struct atl_error *err);
+enum atl_code storage_history_plan(char *const *snapshots, size_t count, const char *since, const char *last,
+                                   struct atl_arena *arena, struct storage_history *ret_history,
+                                   struct atl_error *err);
 char *storage_history_write(const struct storage_history *history, struct atl_arena *arena);
 /* Changes the text. Errors: ATL_E_INVALID, also if it does not begin at `since` or end with `last`. */
-ATL_MUST_CHECK enum atl_code storage_history_read(char *text, const char *since, const char *last,
-                                                  struct atl_arena *arena,
-                                                  struct storage_history *ret_history, struct atl_error *err);
+enum atl_code storage_history_read(char *text, const char *since, const char *last, struct atl_arena *arena,
+                                   struct storage_history *ret_history, struct atl_error *err);
 /* True if the target must delete this snapshot before the streams arrive. */
 bool storage_history_drops(const struct storage_history *history, const char *name);
 

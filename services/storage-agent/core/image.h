@@ -23,8 +23,8 @@ struct storage_image {
  *
  * Errors: ATL_E_INVALID wrong format, or an unsupported image (encrypted, too large).
  */
-ATL_MUST_CHECK enum atl_code storage_image_read(enum storage_format format, const void *head, size_t size,
-                                                struct storage_image *ret_image, struct atl_error *err);
+enum atl_code storage_image_read(enum storage_format format, const void *head, size_t size,
+                                 struct storage_image *ret_image, struct atl_error *err);
 
 constexpr int STORAGE_EXT4_HEAD = 2048;
 /* True if a copy of its files loses nothing: it needs no recovery, and has no encrypted or caseless names. */

@@ -21,9 +21,8 @@ struct storage_acceptance {
 
 /* Errors: ATL_E_INVALID the storage takes none of the streams, or the name is not that of a guest's volume.
  */
-ATL_MUST_CHECK enum atl_code storage_offer_accept(const struct storage_definition *storage,
-                                                  const struct storage_offer *offer, struct atl_arena *arena,
-                                                  struct storage_acceptance *ret_acceptance,
-                                                  struct atl_error *err);
+enum atl_code storage_offer_accept(const struct storage_definition *storage,
+                                   const struct storage_offer *offer, struct atl_arena *arena,
+                                   struct storage_acceptance *ret_acceptance, struct atl_error *err);
 
 #endif

@@ -33,9 +33,9 @@ struct storage_plan {
  * Errors, with the parameter name: ATL_E_INVALID the name does not belong to the guest ("illegal name 'x' -
  * should be 'vm-100-*'"), the format is unsupported, or the size is 0 or too large.
  */
-ATL_MUST_CHECK enum atl_code storage_plan_alloc(const struct storage_definition *storage,
-                                                const struct storage_alloc_options *options,
-                                                struct storage_plan *ret_plan, struct atl_error *err);
+enum atl_code storage_plan_alloc(const struct storage_definition *storage,
+                                 const struct storage_alloc_options *options, struct storage_plan *ret_plan,
+                                 struct atl_error *err);
 
 /* Names the plan's volume as disk number `disk`. */
 void storage_plan_name(struct storage_plan *plan, uint32_t disk);
@@ -46,11 +46,11 @@ struct storage_disks {
 };
 void storage_disks_mark_used(struct storage_disks *disks, uint32_t vmid, const char *file);
 /* Finds the lowest free number, starting at `from`. Errors: ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code storage_disks_next(const struct storage_disks *disks, uint32_t from,
-                                                uint32_t *ret_disk, struct atl_error *err);
+enum atl_code storage_disks_next(const struct storage_disks *disks, uint32_t from, uint32_t *ret_disk,
+                                 struct atl_error *err);
 
 /* "1024" (KiB), "512M", "32G". Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code storage_size_parse(const char *text, uint64_t *ret_bytes, struct atl_error *err);
+enum atl_code storage_size_parse(const char *text, uint64_t *ret_bytes, struct atl_error *err);
 
 /* Rounds up to a multiple of 512 bytes. */
 uint64_t storage_size_round(uint64_t size_bytes);

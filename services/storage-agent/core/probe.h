@@ -26,8 +26,8 @@ const char *storage_probe_head(const uint8_t head[STORAGE_SECTOR]);
  *
  * Errors: ATL_E_INVALID the format is unsupported or unknown.
  */
-ATL_MUST_CHECK enum atl_code storage_probe(const struct storage_ends *ends, const char *name,
-                                           enum storage_format *ret_format, struct atl_error *err);
+enum atl_code storage_probe(const struct storage_ends *ends, const char *name,
+                            enum storage_format *ret_format, struct atl_error *err);
 
 /* True if the sector has the checksum of a tar header. Old archives have no signature. */
 bool storage_probe_is_tar(const uint8_t head[STORAGE_SECTOR]);

@@ -29,9 +29,8 @@ void storage_secrets_add(struct storage_config *config, const char *path, const 
                          struct atl_arena *arena);
 
 /* Errors: ATL_E_INVALID, for the parameter encryption-key. */
-ATL_MUST_CHECK enum atl_code storage_key_fingerprint(const char *key,
-                                                     char ret_text[ATL_PBS_FINGERPRINT_TEXT_SIZE],
-                                                     struct atl_error *err);
+enum atl_code storage_key_fingerprint(const char *key, char ret_text[ATL_PBS_FINGERPRINT_TEXT_SIZE],
+                                      struct atl_error *err);
 
 /* Returns the key with this fingerprint, or NULL. A fingerprint may be shortened to its first eight bytes. */
 const char *storage_key_find(const struct storage_keyring *keyring, const char *fingerprint);
@@ -40,8 +39,8 @@ const char *storage_key_find(const struct storage_keyring *keyring, const char *
  * Returns the key for new backups; NULL if they are not encrypted.
  * Errors: ATL_E_STATE storage.cfg asks for encryption, but the key file is missing or damaged.
  */
-ATL_MUST_CHECK enum atl_code storage_key_for_backups(const struct storage_definition *storage,
-                                                     const char **ret_key, struct atl_error *err);
+enum atl_code storage_key_for_backups(const struct storage_definition *storage, const char **ret_key,
+                                      struct atl_error *err);
 
 /* Returns the namespace for a cluster's name. */
 const char *storage_namespace_of(const char *corosync_conf, const char *node, struct atl_arena *arena);

@@ -13,7 +13,7 @@ struct storage_store_rules {
  * backup-agent's user will own the folder, so it must not be a place from which the system or Atoll reads
  * programs or settings. path is absolute and has no links. Errors: ATL_E_INVALID, for the parameter "path".
  */
-ATL_MUST_CHECK enum atl_code storage_check_store_folder(const struct storage_store_rules *rules,
-                                                        const char *path, struct atl_error *err);
+enum atl_code storage_check_store_folder(const struct storage_store_rules *rules, const char *path,
+                                         struct atl_error *err);
 
 #endif

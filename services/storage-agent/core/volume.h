@@ -91,13 +91,12 @@ struct storage_volume {
  * Parses STORAGE:NAME; `text` may contain any bytes. field names the parameter in the error.
  * Errors: ATL_E_INVALID, with the expected syntax.
  */
-ATL_MUST_CHECK enum atl_code storage_volume_parse(const char *text, const char *field,
-                                                  struct storage_volume *ret_volume, struct atl_error *err);
+enum atl_code storage_volume_parse(const char *text, const char *field, struct storage_volume *ret_volume,
+                                   struct atl_error *err);
 
 /* Parses NAME alone; ret_volume->storage is empty. Errors: as above. */
-ATL_MUST_CHECK enum atl_code storage_volume_parse_name(const char *name, const char *field,
-                                                       struct storage_volume *ret_volume,
-                                                       struct atl_error *err);
+enum atl_code storage_volume_parse_name(const char *name, const char *field,
+                                        struct storage_volume *ret_volume, struct atl_error *err);
 
 /* Returns STORAGE:NAME, in the arena. */
 const char *storage_volume_to_text(const struct storage_volume *volume, struct atl_arena *arena);
@@ -137,12 +136,11 @@ const char *storage_volume_image_format(const struct storage_volume *volume);
 struct storage_volume storage_volume_with_base(const struct storage_volume *volume, const char *backing);
 
 /* Names the base volume that a disk becomes. Errors: ATL_E_INVALID a linked clone, or an unusual name. */
-ATL_MUST_CHECK enum atl_code storage_volume_as_base(const struct storage_volume *volume,
-                                                    struct storage_volume *ret_base, struct atl_error *err);
+enum atl_code storage_volume_as_base(const struct storage_volume *volume, struct storage_volume *ret_base,
+                                     struct atl_error *err);
 /* Names `clone` as a linked clone of `base`. Errors: ATL_E_INVALID the name is too long. */
-ATL_MUST_CHECK enum atl_code storage_volume_link(const struct storage_volume *base,
-                                                 const struct storage_volume *clone,
-                                                 struct storage_volume *ret_volume, struct atl_error *err);
+enum atl_code storage_volume_link(const struct storage_volume *base, const struct storage_volume *clone,
+                                  struct storage_volume *ret_volume, struct atl_error *err);
 
 /* True for 1..199 bytes of UTF-8 without control bytes, slashes, ',', ';', or a leading '.' or '-'. */
 bool storage_file_name_ok(const char *file);
@@ -152,7 +150,7 @@ bool storage_file_name_ok(const char *file);
  * Errors: ATL_E_INVALID (field "filename") the name contains a folder, is hidden, is too long, or has the
  * wrong extension for the content type.
  */
-ATL_MUST_CHECK enum atl_code storage_upload_name(enum storage_content content, const char *filename,
-                                                 struct storage_volume *ret_volume, struct atl_error *err);
+enum atl_code storage_upload_name(enum storage_content content, const char *filename,
+                                  struct storage_volume *ret_volume, struct atl_error *err);
 
 #endif

@@ -30,10 +30,9 @@ void storage_volume_chunk_pack(const struct storage_volume_chunk *chunk,
  * from: end offset of the previous chunk. limit: maximum file size.
  * Errors: ATL_E_INVALID the header is invalid, or the chunk is out of order or exceeds the limit.
  */
-ATL_MUST_CHECK enum atl_code storage_volume_chunk_unpack(const uint8_t head[STORAGE_VOLUME_CHUNK_HEAD],
-                                                         uint64_t from, uint64_t limit,
-                                                         struct storage_volume_chunk *ret_chunk,
-                                                         struct atl_error *err);
+enum atl_code storage_volume_chunk_unpack(const uint8_t head[STORAGE_VOLUME_CHUNK_HEAD], uint64_t from,
+                                          uint64_t limit, struct storage_volume_chunk *ret_chunk,
+                                          struct atl_error *err);
 
 /* Returns how long to pause after `sent` bytes in the time `passed`, to obey bytes_per_s (0: no limit). */
 atl_ns storage_volume_chunk_delay(uint64_t sent, uint64_t bytes_per_s, atl_ns passed);

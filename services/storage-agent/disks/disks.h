@@ -46,8 +46,7 @@ struct storage_job *storage_disks_job(struct storage_agent *agent, struct atl_re
                                       Atoll__Disk__V1__Job **ret_request);
 /* Tells the request which disks the guests and storages use. `removed` may be NULL. Errors: a guest uses
  * that. */
-ATL_MUST_CHECK enum atl_code storage_disks_add_users(struct storage_job *job,
-                                                     const struct storage_place *removed);
+enum atl_code storage_disks_add_users(struct storage_job *job, const struct storage_place *removed);
 
 /* The type of the task is the action of its job. */
 atl_task_fn storage_disks_task, storage_disks_preview;

@@ -18,9 +18,8 @@ void storage_bin_make_room(const struct storage_definition *storage, uint64_t by
                            struct storage_usage *usage);
 /* Like storage_worker_call(), but removes entries while the storage is too full. bytes: the needed space, or
  * 0. */
-ATL_MUST_CHECK enum atl_code storage_bin_call(const struct storage_definition *storage,
-                                              struct storage_worker_call *call, uint64_t bytes,
-                                              struct atl_error *err);
+enum atl_code storage_bin_call(const struct storage_definition *storage, struct storage_worker_call *call,
+                               uint64_t bytes, struct atl_error *err);
 /* Returns the space that the entries would free. For writers of an unknown amount; the keeper makes room. */
 uint64_t storage_bin_bytes(const struct storage_definition *storage);
 
@@ -32,11 +31,10 @@ uint64_t storage_bin_capacity(const struct storage_definition *storage, const st
 /* Removes entries that hold this much, because the storage is almost full. */
 void storage_bin_relieve(const struct storage_definition *storage, uint64_t bytes);
 /* Removes the volumes of these marked entries. */
-ATL_MUST_CHECK enum atl_code storage_bin_remove(const struct storage_definition *storage,
-                                                const struct atl_list *ids, struct atl_error *err);
+enum atl_code storage_bin_remove(const struct storage_definition *storage, const struct atl_list *ids,
+                                 struct atl_error *err);
 /* Call it before the removal of a volume: it removes the entries with linked clones of a base volume. */
-ATL_MUST_CHECK enum atl_code storage_bin_remove_clones(const struct storage_definition *storage,
-                                                       const struct storage_volume *volume,
-                                                       struct atl_error *err);
+enum atl_code storage_bin_remove_clones(const struct storage_definition *storage,
+                                        const struct storage_volume *volume, struct atl_error *err);
 
 #endif

@@ -10,37 +10,33 @@ bool storage_bin_volume_can_rename(const struct storage_definition *storage,
                                    const struct storage_volume *volume);
 
 /* Returns the kept volume in the form that the drivers take. Errors: ATL_E_INVALID the record is damaged. */
-ATL_MUST_CHECK enum atl_code storage_bin_volume_of(const Atoll__Bin__V1__Volume *recorded,
-                                                   struct storage_volume *ret_volume, struct atl_error *err);
+enum atl_code storage_bin_volume_of(const Atoll__Bin__V1__Volume *recorded, struct storage_volume *ret_volume,
+                                    struct atl_error *err);
 
 /* Looks only for the volume itself, and not for its layers. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code storage_bin_volume_find(const struct storage_definition *storage,
-                                                     const struct storage_volume *volume,
-                                                     struct atl_error *err);
+enum atl_code storage_bin_volume_find(const struct storage_definition *storage,
+                                      const struct storage_volume *volume, struct atl_error *err);
 
 /*
  * Renames the volume first, and then its snapshots and layers. So it continues an interrupted rename if only
  * the new name exists. Errors: ATL_E_EXISTS both names exist; ATL_E_ABSENT neither does;
  * ATL_E_UNIMPLEMENTED the folders lie on different file systems.
  */
-ATL_MUST_CHECK enum atl_code storage_bin_volume_rename(const struct storage_definition *storage,
-                                                       const struct storage_volume *from,
-                                                       const struct storage_volume *to,
-                                                       struct atl_error *err);
+enum atl_code storage_bin_volume_rename(const struct storage_definition *storage,
+                                        const struct storage_volume *from, const struct storage_volume *to,
+                                        struct atl_error *err);
 
 /* Writes the present names of its lower layers and of its base into the headers of a qcow2 image. */
-ATL_MUST_CHECK enum atl_code storage_bin_volume_relink(const struct storage_definition *storage,
-                                                       const struct storage_volume *volume,
-                                                       struct atl_error *err);
+enum atl_code storage_bin_volume_relink(const struct storage_definition *storage,
+                                        const struct storage_volume *volume, struct atl_error *err);
 
 /* Waits for the lock with this name on this node. Call storage_bin_volume_unlock() also after a failure. */
 struct storage_bin_volume_lock {
     char *path;
     int fd;
 };
-ATL_MUST_CHECK enum atl_code storage_bin_volume_lock(const char *name,
-                                                     struct storage_bin_volume_lock *ret_lock,
-                                                     struct atl_error *err);
+enum atl_code storage_bin_volume_lock(const char *name, struct storage_bin_volume_lock *ret_lock,
+                                      struct atl_error *err);
 void storage_bin_volume_unlock(struct storage_bin_volume_lock *lock);
 
 #endif

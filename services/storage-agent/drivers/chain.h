@@ -30,34 +30,29 @@ struct chain {
 /* --- chain.c --- */
 
 /* Reads the names of the layers into a zeroed chain. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code chain_read(const struct storage_definition *storage,
-                                        const struct storage_volume *volume, struct chain *chain,
-                                        struct atl_error *err);
+enum atl_code chain_read(const struct storage_definition *storage, const struct storage_volume *volume,
+                         struct chain *chain, struct atl_error *err);
 void chain_done(struct chain *chain);
 /* Returns the place of the snapshot's layer, or 0. */
 size_t chain_find(const struct chain *chain, const char *snapshot);
 /* Opens the layers that the lowest `count` ones use, or only the highest of them, and reads their headers. */
-ATL_MUST_CHECK enum atl_code chain_open(struct chain *chain, size_t count, bool only_top,
-                                        struct atl_error *err);
+enum atl_code chain_open(struct chain *chain, size_t count, bool only_top, struct atl_error *err);
 /* Returns the place of the highest layer below `count` that is in use. */
 size_t chain_top(const struct chain *chain, size_t count);
 /* Closes all layers, and deactivates devices. Errors: ATL_E_CONFLICT a guest has a device open. */
-ATL_MUST_CHECK enum atl_code chain_evict(struct chain *chain, struct atl_error *err);
+enum atl_code chain_evict(struct chain *chain, struct atl_error *err);
 /* Writes an empty image. backing may be NULL. */
-ATL_MUST_CHECK enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing,
-                                          struct atl_error *err);
+enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing, struct atl_error *err);
 /* Runs qemu-img on the layer `top` and those below it. */
-ATL_MUST_CHECK enum atl_code chain_run(struct chain *chain, size_t top, struct atl_qemu_img job,
-                                       atomic_uint *progress, struct atl_error *err);
+enum atl_code chain_run(struct chain *chain, size_t top, struct atl_qemu_img job, atomic_uint *progress,
+                        struct atl_error *err);
 /* Opens a layer for writing, in place of its descriptor. */
-ATL_MUST_CHECK enum atl_code chain_make_writable(struct chain *chain, struct chain_link *link,
-                                                 struct atl_error *err);
+enum atl_code chain_make_writable(struct chain *chain, struct chain_link *link, struct atl_error *err);
 /* The part of prepare() and of open_source() that concerns the layers of an image. */
-ATL_MUST_CHECK enum atl_code chain_prepare_layers(struct chain *chain,
-                                                  struct storage_preparation *preparation,
-                                                  struct atl_error *err);
-ATL_MUST_CHECK enum atl_code chain_open_layers(struct chain *chain, const char *snapshot,
-                                               struct storage_source *source, struct atl_error *err);
+enum atl_code chain_prepare_layers(struct chain *chain, struct storage_preparation *preparation,
+                                   struct atl_error *err);
+enum atl_code chain_open_layers(struct chain *chain, const char *snapshot, struct storage_source *source,
+                                struct atl_error *err);
 
 /* --- chain_snapshot.c; driver.h describes these --- */
 

@@ -13,19 +13,17 @@ extern const struct storage_driver storage_driver_device;
 #define DEVICE_DRAFT "new-"
 
 /* device.c. The volume lives in the arena. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code device_describe(const struct storage_definition *storage, const char *name,
-                                             struct atl_arena *arena,
-                                             const Atoll__Storage__V1__WorkerVolume **ret_volume,
-                                             struct atl_error *err);
+enum atl_code device_describe(const struct storage_definition *storage, const char *name,
+                              struct atl_arena *arena, const Atoll__Storage__V1__WorkerVolume **ret_volume,
+                              struct atl_error *err);
 
 void device_read_info(const Atoll__Storage__V1__WorkerVolume *found, struct storage_info *ret_info);
 /* Converts the worker's name. Returns false if it is not that of a volume. */
 bool device_read_name(const struct storage_definition *storage, const char *name,
                       struct storage_volume *ret_volume);
 /* For the worker's names. Succeeds if the snapshot or the volume is missing. */
-ATL_MUST_CHECK enum atl_code device_drop_snapshot(const struct storage_definition *storage,
-                                                  const char *volume, const char *name,
-                                                  struct atl_error *err);
+enum atl_code device_drop_snapshot(const struct storage_definition *storage, const char *volume,
+                                   const char *name, struct atl_error *err);
 
 /* device_replica.c. A volume that was removed is no replica any more, and neither is a new one with its name.
  */
@@ -34,27 +32,23 @@ void device_forget_replica(const struct storage_definition *storage, const struc
 void device_close_replica(const struct storage_definition *storage, struct storage_slot *slot, bool keeps);
 
 /* device_create.c. The sweep deletes the snapshot STORAGE_MOVE_SNAPSHOT once *ret_claim is closed. */
-ATL_MUST_CHECK enum atl_code device_begin_move(const struct storage_definition *storage,
-                                               const struct storage_volume *volume, int *ret_claim,
-                                               struct atl_error *err);
+enum atl_code device_begin_move(const struct storage_definition *storage, const struct storage_volume *volume,
+                                int *ret_claim, struct atl_error *err);
 void device_end_move(const struct storage_definition *storage, const struct storage_volume *volume,
                      int claim);
 
 /* device_create.c, for btrfs and LVM-thin. Like device_alloc(). `call` has the template's key and an arena,
  * and gets the reply. */
-ATL_MUST_CHECK enum atl_code device_alloc_for_template(const struct storage_definition *storage,
-                                                       struct storage_plan *plan,
-                                                       struct storage_worker_call *call,
-                                                       struct atl_error *err);
+enum atl_code device_alloc_for_template(const struct storage_definition *storage, struct storage_plan *plan,
+                                        struct storage_worker_call *call, struct atl_error *err);
 /* Makes the file system of the staging device that such a reply names, and returns its size. */
-ATL_MUST_CHECK enum atl_code device_format_staging(const struct storage_definition *storage, const char *path,
-                                                   const struct storage_fs_options *fs, uint64_t *ret_size,
-                                                   struct atl_error *err);
+enum atl_code device_format_staging(const struct storage_definition *storage, const char *path,
+                                    const struct storage_fs_options *fs, uint64_t *ret_size,
+                                    struct atl_error *err);
 /* For btrfs, whose clones need no base. Completes a streamed slot with a clone. snapshot may be NULL. */
-ATL_MUST_CHECK enum atl_code device_commit_clone(const struct storage_definition *storage,
-                                                 struct storage_slot *slot,
-                                                 const struct storage_volume *source, const char *snapshot,
-                                                 struct atl_error *err);
+enum atl_code device_commit_clone(const struct storage_definition *storage, struct storage_slot *slot,
+                                  const struct storage_volume *source, const char *snapshot,
+                                  struct atl_error *err);
 
 /* device_create.c; driver.h describes these. */
 enum atl_code device_alloc(const struct storage_definition *storage, const struct storage_plan *plan,

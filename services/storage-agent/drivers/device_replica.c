@@ -253,7 +253,7 @@ static enum atl_code streams_receive(const struct storage_replica *replica, bool
 void device_close_replica(const struct storage_definition *storage, struct storage_slot *slot, bool keeps)
 {
     if (!keeps && strcmp(slot->temporary, slot->volume.file) != 0)
-        (void)!remove_named(storage, slot->temporary, NULL); /* the next run tries again */
+        (void)remove_named(storage, slot->temporary, NULL); /* the next run tries again */
     slot->is_replica = false;
     storage_close_fd(&slot->claim);
 }
@@ -295,7 +295,7 @@ static enum atl_code find_replica(struct marked *marked, const char *snapshot,
     if (has_snapshot(next, snapshot))
         ATL_TRY(replace_volume(marked, err));
     else if (next == NULL && marked->mark[0] != '\0') /* it completes an interrupted rename */
-        (void)!rename_to(marked->storage, next_of(marked), marked->volume->file, NULL);
+        (void)rename_to(marked->storage, next_of(marked), marked->volume->file, NULL);
     ATL_TRY(look_up(marked, marked->volume->file, ret_found, err));
     if (marked->mark[0] == '\0' || !has_snapshot(*ret_found, snapshot))
         return fail_outdated(marked->volume, err);

@@ -21,20 +21,17 @@ constexpr int DIR_VOLUME_MODE = 0640;
 extern const char dir_qcow2_alone[];
 
 /* Opens the storage's top folder. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_fd,
-                                           struct atl_error *err);
+enum atl_code dir_open_root(const struct storage_definition *storage, int *ret_fd, struct atl_error *err);
 
 /*
  * Opens a folder below root and rejects links that lead outside. create: also create missing folders.
  * Errors: ATL_E_ABSENT, ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code dir_open_folder(int root, const char *folder, bool create, int *ret_fd,
-                                             struct atl_error *err);
+enum atl_code dir_open_folder(int root, const char *folder, bool create, int *ret_fd, struct atl_error *err);
 
 /* Opens the folder that contains the volume. Errors: as above. */
-ATL_MUST_CHECK enum atl_code dir_open_parent(const struct storage_definition *storage,
-                                             const struct storage_volume *volume, bool create, int *ret_fd,
-                                             struct atl_error *err);
+enum atl_code dir_open_parent(const struct storage_definition *storage, const struct storage_volume *volume,
+                              bool create, int *ret_fd, struct atl_error *err);
 
 /*
  * Sets the mode of a guest's folder. Only its owner and root may enter a folder with the files of a
@@ -57,21 +54,19 @@ bool dir_is_placeholder(int folder, const char *name, const struct stat *st);
 void dir_remove_leftover(int folder, const char *name);
 
 /* These two block as long as the folder hangs. */
-ATL_MUST_CHECK enum atl_code dir_create_folders(const struct storage_definition *storage,
-                                                struct atl_error *err);
-ATL_MUST_CHECK enum atl_code dir_read_space(const struct storage_definition *storage,
-                                            struct storage_usage *ret_usage, struct atl_error *err);
+enum atl_code dir_create_folders(const struct storage_definition *storage, struct atl_error *err);
+enum atl_code dir_read_space(const struct storage_definition *storage, struct storage_usage *ret_usage,
+                             struct atl_error *err);
 
 /* dir_probe.c: the same with a deadline. While the folder is slow, they give its last answer. */
 enum atl_code dir_activate(const struct storage_definition *storage, struct atl_error *err);
 enum atl_code dir_read_usage(const struct storage_definition *storage, struct storage_usage *ret_usage,
                              struct atl_error *err);
 /* Waits for any answer of the folder, even an error. Errors: ATL_E_STATE it hangs. */
-ATL_MUST_CHECK enum atl_code dir_check_alive(const struct storage_definition *storage, struct atl_error *err);
+enum atl_code dir_check_alive(const struct storage_definition *storage, struct atl_error *err);
 
 /* dir_mount.c. Errors: ATL_E_STATE the disk on which this node has seen the folder is not mounted. */
-ATL_MUST_CHECK enum atl_code dir_check_noticed_mount(const struct storage_definition *storage,
-                                                     struct atl_error *err);
+enum atl_code dir_check_noticed_mount(const struct storage_definition *storage, struct atl_error *err);
 /* Remembers the mount of an active folder. */
 void dir_notice_mount(const struct storage_definition *storage);
 /* For a new storage, which may have the id and the path of an earlier one. */

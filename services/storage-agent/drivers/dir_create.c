@@ -294,7 +294,7 @@ void dir_discard(const struct storage_definition *storage, struct storage_slot *
         if (holds_name(folder, slot))
             (void)files_unlinkat(folder, slot->volume.file, 0);
         if (slot->volume.format == STORAGE_SUBVOL && slot->reserved)
-            (void)!files_remove_tree(folder, slot->temporary, NULL); /* the next start retries */
+            (void)files_remove_tree(folder, slot->temporary, NULL); /* the next start retries */
         else
             (void)files_unlinkat(folder, slot->temporary, 0);
     }

@@ -92,8 +92,8 @@ void dir_notice_mount(const struct storage_definition *storage)
         const struct atl_fs_replace_options options = {
             .temporary = atl_arena_format(&arena, "%s %d", mount_record_of(storage, &arena), gettid())};
         (void)mkdir(mount_records(&arena), 0700); /* it may exist */
-        (void)!atl_fs_replace(mount_record_of(storage, &arena), text, strlen(text), &options,
-                              NULL); /* the next activation tries again */
+        (void)atl_fs_replace(mount_record_of(storage, &arena), text, strlen(text), &options,
+                             NULL); /* the next activation tries again */
         return;
     }
 }

@@ -149,7 +149,7 @@ static void *run_probe(void *user)
     struct atl_error error = {0};
     is_probe = true;
     if (!probe->creates || dir_create_folders(&probe->storage, &error) == ATL_OK)
-        (void)!dir_read_space(&probe->storage, &usage, &error);
+        (void)dir_read_space(&probe->storage, &usage, &error);
     const bool is_own_disk = error.code == ATL_OK && is_on_system_disk(probe);
     usage.answered_at = atl_clock_monotonic();
     (void)pthread_mutex_lock(&lock);

@@ -335,7 +335,7 @@ static void add_bitmap(int folder, const struct storage_volume *volume, const ch
         .command = ATL_IMG_ADD_BITMAP, .image = "/proc/self/fd/3", .format = "qcow2", .name = bitmap};
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, volume->file, O_RDWR);
     if (fd >= 0) /* without the bitmap, the next run sends the whole disk */
-        (void)!storage_run(&(const struct storage_run){.qemu_img = &job, .fds = &fd, .fd_count = 1}, NULL);
+        (void)storage_run(&(const struct storage_run){.qemu_img = &job, .fds = &fd, .fd_count = 1}, NULL);
 }
 
 static enum atl_code dir_promote(const struct storage_replica *replica, const char *bitmap,

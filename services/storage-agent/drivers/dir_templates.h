@@ -15,15 +15,15 @@ bool dir_keeps_templates(const struct storage_definition *storage);
 int dir_open_template(const struct storage_definition *storage, const char *key, uint64_t size_bytes);
 
 /* Makes the staging image of a volume, with an empty file system. */
-ATL_MUST_CHECK enum atl_code dir_stage_template(const struct storage_definition *storage,
-                                                const struct storage_volume *volume, uint64_t size_bytes,
-                                                const struct storage_fs_options *fs, struct atl_error *err);
+enum atl_code dir_stage_template(const struct storage_definition *storage,
+                                 const struct storage_volume *volume, uint64_t size_bytes,
+                                 const struct storage_fs_options *fs, struct atl_error *err);
 const char *dir_staging_path(const struct storage_definition *storage, const struct storage_volume *volume,
                              struct atl_arena *arena);
 /* Replaces the volume by its staging image. With a key, it keeps a copy of the image. */
-ATL_MUST_CHECK enum atl_code dir_publish_template(const struct storage_definition *storage,
-                                                  const struct storage_volume *volume, const char *key,
-                                                  struct atl_error *err);
+enum atl_code dir_publish_template(const struct storage_definition *storage,
+                                   const struct storage_volume *volume, const char *key,
+                                   struct atl_error *err);
 
 /* These two accept a storage of any type. This one removes old images, and all if space is short. */
 void dir_prune_templates(const struct storage_definition *storage);

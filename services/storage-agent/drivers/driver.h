@@ -66,10 +66,8 @@ struct storage_fs_options {
 
 /* Makes an ext4 file system, after it has cleared a device that is not zeroed. control gives cancellation,
  * and may be NULL. */
-ATL_MUST_CHECK enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs,
-                                                      bool is_zeroed,
-                                                      const struct storage_folder_copy *control,
-                                                      struct atl_error *err);
+enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs, bool is_zeroed,
+                                       const struct storage_folder_copy *control, struct atl_error *err);
 
 /* The input and the result of prepare(); see PathRequest in volume.proto. */
 struct storage_preparation {
@@ -269,9 +267,8 @@ struct storage_driver {
 const struct storage_driver *storage_driver_find(const char *type);
 
 /* The driver for a storage. Errors: ATL_E_UNIMPLEMENTED. */
-ATL_MUST_CHECK enum atl_code storage_driver_require(const struct storage_definition *storage,
-                                                    const struct storage_driver **ret_driver,
-                                                    struct atl_error *err);
+enum atl_code storage_driver_require(const struct storage_definition *storage,
+                                     const struct storage_driver **ret_driver, struct atl_error *err);
 
 extern const struct storage_driver storage_driver_dir; /* it sees only the lowest layer of a chain */
 const struct storage_driver *storage_driver_dir_with_chains(void);

@@ -14,18 +14,14 @@
 Atoll__Storage__V1__ReaderJob *storage_esxi_job(const struct storage_definition *storage, const char *verb,
                                                 struct atl_arena *arena);
 /* Blocks. Errors: those of the verb. */
-ATL_MUST_CHECK enum atl_code storage_esxi_run(const struct storage_definition *storage,
-                                              const Atoll__Storage__V1__ReaderJob *job,
-                                              struct atl_arena *arena,
-                                              Atoll__Storage__V1__ReaderResult **ret_result,
-                                              struct atl_error *err);
+enum atl_code storage_esxi_run(const struct storage_definition *storage,
+                               const Atoll__Storage__V1__ReaderJob *job, struct atl_arena *arena,
+                               Atoll__Storage__V1__ReaderResult **ret_result, struct atl_error *err);
 /* Returns the error of the last contact at once, and starts another if that is old. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code storage_esxi_status(const struct storage_definition *storage,
-                                                 struct atl_error *err);
+enum atl_code storage_esxi_status(const struct storage_definition *storage, struct atl_error *err);
 /* Call it when a user has given the settings again. */
 void storage_esxi_forget(const char *id);
 /* Forgets the past, and logs in. Blocks. */
-ATL_MUST_CHECK enum atl_code storage_esxi_try(const struct storage_definition *storage,
-                                              struct atl_error *err);
+enum atl_code storage_esxi_try(const struct storage_definition *storage, struct atl_error *err);
 
 #endif

@@ -8,8 +8,8 @@
 extern const struct storage_driver storage_driver_pbs;
 
 /* Returns a client for the storage's datastore. ns: instead of the storage's namespace, or NULL. */
-ATL_MUST_CHECK enum atl_code pbs_connect(const struct storage_definition *storage, const char *ns,
-                                         struct atl_pbs_client **ret_client, struct atl_error *err);
+enum atl_code pbs_connect(const struct storage_definition *storage, const char *ns,
+                          struct atl_pbs_client **ret_client, struct atl_error *err);
 
 /* Forgets that the storage's server was silent, because it has just answered another program. */
 void pbs_note_answer(const struct storage_definition *storage);

@@ -10,12 +10,11 @@
 #include "drivers/driver.h"
 
 /* Replaces a volume of this name. The new one may hold old data, and expires unless a process holds it. */
-ATL_MUST_CHECK enum atl_code storage_scratch_create(const struct storage_definition *storage,
-                                                    const struct storage_volume *volume, uint64_t size_bytes,
-                                                    struct atl_error *err);
+enum atl_code storage_scratch_create(const struct storage_definition *storage,
+                                     const struct storage_volume *volume, uint64_t size_bytes,
+                                     struct atl_error *err);
 /* Keeps the volume until the process ends. Errors: ATL_E_ABSENT it has expired. */
-ATL_MUST_CHECK enum atl_code storage_scratch_hold(const struct storage_volume *volume, uint32_t pid,
-                                                  struct atl_error *err);
+enum atl_code storage_scratch_hold(const struct storage_volume *volume, uint32_t pid, struct atl_error *err);
 /* Ends the hold on a volume, if that exists. */
 void storage_scratch_expire(const struct storage_volume *volume);
 /* Lets the sweep remove a volume that another node has left. Does not change a volume of this node. */

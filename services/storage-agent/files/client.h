@@ -51,9 +51,9 @@ struct files_call {
 
 struct files_call files_call_of(enum files_operation operation, const int *fds, size_t fd_count);
 /* Returns false, with call->error set, if the helper gives no reply. */
-ATL_MUST_CHECK bool files_ask(struct files_call *call);
+[[nodiscard]] bool files_ask(struct files_call *call);
 /* For the operations that have an error text. */
-ATL_MUST_CHECK enum atl_code files_ask_for_code(struct files_call *call, struct atl_error *err);
+enum atl_code files_ask_for_code(struct files_call *call, struct atl_error *err);
 
 /* False for root and in the helper, which make all calls themselves. */
 bool files_need_helper(void);

@@ -9,6 +9,6 @@
  * the descriptor is. It is in no namespace, allows no devices or programs, and ends with the last descriptor
  * of its files. Blocks. Errors: ATL_E_IO; ATL_E_UNAVAILABLE storage-worker is down.
  */
-ATL_MUST_CHECK enum atl_code files_mount_image(int image, int *ret_folder, struct atl_error *err);
+enum atl_code files_mount_image(int image, int *ret_folder, struct atl_error *err);
 
 #endif

@@ -17,6 +17,6 @@ void files_temporary_name(char *name, size_t size);
 
 /* Removes a tree of any depth without following links or crossing into its parents. `name` in fd is a folder.
  */
-ATL_MUST_CHECK enum atl_code files_remove_tree(int fd, const char *name, struct atl_error *err);
+enum atl_code files_remove_tree(int fd, const char *name, struct atl_error *err);
 
 #endif

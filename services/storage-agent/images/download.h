@@ -31,23 +31,20 @@ struct storage_fetcher {
 
 /* Blocks. ret_result, which may be NULL, lives in the arena. Errors: those of the job, and of storage_run().
  */
-ATL_MUST_CHECK enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher,
-                                                 struct atl_arena *arena,
-                                                 Atoll__Image__V1__FetchEvent **ret_result,
-                                                 struct atl_error *err);
+enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct atl_arena *arena,
+                                  Atoll__Image__V1__FetchEvent **ret_result, struct atl_error *err);
 
 /* --- for the methods (plan.c) --- */
 
 /* Returns the options of datacenter.cfg, in the arena. */
 Atoll__Image__V1__Policy *storage_download_policy(const struct storage_agent *agent, struct atl_arena *arena);
 /* Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code storage_read_sources(const struct storage_agent *agent, struct atl_arena *arena,
-                                                  struct storage_sources *ret_sources, struct atl_error *err);
+enum atl_code storage_read_sources(const struct storage_agent *agent, struct atl_arena *arena,
+                                   struct storage_sources *ret_sources, struct atl_error *err);
 /* Plans the pull of a reference to a storage. filename may be NULL. Errors: ATL_E_INVALID for `field`. */
-ATL_MUST_CHECK enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
-                                               const char *field, struct atl_arena *arena,
-                                               Atoll__Image__V1__DownloadJob **ret_job,
-                                               struct atl_error *err);
+enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request, const char *field,
+                                struct atl_arena *arena, Atoll__Image__V1__DownloadJob **ret_job,
+                                struct atl_error *err);
 /* Checks the storage, starts the task, answers the request and frees the job. user NULL: the caller. */
 void storage_download_start(struct storage_job *job, const Atoll__Image__V1__DownloadJob *download,
                             const char *user);
@@ -73,13 +70,12 @@ void storage_view_read_stock(struct storage_view *view, const struct storage_job
  * Blocks. Downloads the indexes that are missing or old, and finds the image. Servers keep only their last
  * few builds. Errors: the catalogue lacks the template, and an index could not be downloaded.
  */
-ATL_MUST_CHECK enum atl_code storage_view_find_current(struct storage_view *view, const char *kind,
-                                                       const char *name, struct storage_offer *ret_offer,
-                                                       struct atl_error *err);
+enum atl_code storage_view_find_current(struct storage_view *view, const char *kind, const char *name,
+                                        struct storage_offer *ret_offer, struct atl_error *err);
 /* Blocks. Downloads the index of a source and saves it. ret_index lives in the arena. */
-ATL_MUST_CHECK enum atl_code storage_index_update(struct storage_fetcher fetcher, const char *state_dir,
-                                                  const char *source, struct atl_arena *arena,
-                                                  Atoll__Image__V1__Index **ret_index, struct atl_error *err);
+enum atl_code storage_index_update(struct storage_fetcher fetcher, const char *state_dir, const char *source,
+                                   struct atl_arena *arena, Atoll__Image__V1__Index **ret_index,
+                                   struct atl_error *err);
 
 /* --- tasks (task_download.c) --- */
 

@@ -104,7 +104,7 @@ static void find_refused_address(struct storage_job *job)
     auto check = pb_image_url_check_new(&job->arena);
     const struct storage_fetcher fetcher = {
         .job = job->extra, .timeout = QUERY_TIMEOUT, .refused_address = &check->refused_address};
-    (void)!storage_fetcher_run(&fetcher, &job->arena, NULL, NULL);
+    (void)storage_fetcher_run(&fetcher, &job->arena, NULL, NULL);
     job->output = &check->base;
 }
 

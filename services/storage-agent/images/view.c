@@ -135,8 +135,8 @@ static void refresh_indexes(struct storage_view *view, struct atl_error *first_e
         job.url = source->settings->url;
         job.policy = view->policy;
         const struct storage_fetcher fetcher = {.job = &job, .timeout = end - atl_clock_monotonic()};
-        (void)!storage_index_update(fetcher, view->state_dir, source->id, catalogue->arena,
-                                    &catalogue->indexes[i], first_error->code == ATL_OK ? first_error : NULL);
+        (void)storage_index_update(fetcher, view->state_dir, source->id, catalogue->arena,
+                                   &catalogue->indexes[i], first_error->code == ATL_OK ? first_error : NULL);
     }
 }
 

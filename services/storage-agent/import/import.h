@@ -33,36 +33,32 @@ struct storage_foreign {
 bool storage_foreign_is_disk(const struct storage_config *config, const char *volid);
 /* These borrow the configuration, and do not block. Errors: ATL_E_INVALID; those of storage_check_usable().
  */
-ATL_MUST_CHECK enum atl_code storage_foreign_find_machine(struct storage_foreign *machine,
-                                                          const struct storage_config *config,
-                                                          const char *node, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code storage_foreign_find_disk(struct storage_foreign *disk,
-                                                       const struct storage_config *config, const char *node,
-                                                       struct atl_error *err);
+enum atl_code storage_foreign_find_machine(struct storage_foreign *machine,
+                                           const struct storage_config *config, const char *node,
+                                           struct atl_error *err);
+enum atl_code storage_foreign_find_disk(struct storage_foreign *disk, const struct storage_config *config,
+                                        const char *node, struct atl_error *err);
 /* Makes all checks of a disk that need not read all of it. *ret_fd: its file, or -1 on an esxi storage.
  * Blocks. */
-ATL_MUST_CHECK enum atl_code storage_foreign_open(struct storage_foreign *disk, int *ret_fd,
-                                                  struct atl_error *err);
+enum atl_code storage_foreign_open(struct storage_foreign *disk, int *ret_fd, struct atl_error *err);
 /* Blocks. The metadata has the full ids of the disks. */
-ATL_MUST_CHECK enum atl_code storage_foreign_describe(const struct storage_foreign *machine,
-                                                      Atoll__Storage__V1__ImportMetadata **ret_metadata,
-                                                      struct atl_error *err);
+enum atl_code storage_foreign_describe(const struct storage_foreign *machine,
+                                       Atoll__Storage__V1__ImportMetadata **ret_metadata,
+                                       struct atl_error *err);
 
 /* --- package.c: those two for a package --- */
 
-ATL_MUST_CHECK enum atl_code storage_package_open_disk(struct storage_foreign *disk, int *ret_fd,
-                                                       struct atl_error *err);
-ATL_MUST_CHECK enum atl_code storage_package_describe(const struct storage_foreign *machine,
-                                                      Atoll__Storage__V1__ImportMetadata **ret_metadata,
-                                                      struct atl_error *err);
+enum atl_code storage_package_open_disk(struct storage_foreign *disk, int *ret_fd, struct atl_error *err);
+enum atl_code storage_package_describe(const struct storage_foreign *machine,
+                                       Atoll__Storage__V1__ImportMetadata **ret_metadata,
+                                       struct atl_error *err);
 /* Compares a file of a package with its checksum. stop may be NULL. Errors: ATL_E_INVALID, ATL_E_CANCELLED.
  */
-ATL_MUST_CHECK enum atl_code storage_package_verify(const struct storage_foreign *file, int fd,
-                                                    const atomic_bool *stop, struct atl_error *err);
+enum atl_code storage_package_verify(const struct storage_foreign *file, int fd, const atomic_bool *stop,
+                                     struct atl_error *err);
 
 /* The same before a guest exists. Passes a disk that takes more than a few seconds; the copy checks it. */
-ATL_MUST_CHECK enum atl_code storage_package_verify_early(const struct storage_foreign *disk, int fd,
-                                                          struct atl_error *err);
+enum atl_code storage_package_verify_early(const struct storage_foreign *disk, int fd, struct atl_error *err);
 
 /* --- feed.c: a thread that accompanies the copy of a disk. It verifies the checksum, or runs the NBD server.
  * --- */
@@ -84,11 +80,10 @@ struct storage_feed {
  * file name for qemu-img, if it has it as descriptor 3. Waits while other copies use the server. Always
  * finish the feed.
  */
-ATL_MUST_CHECK enum atl_code storage_feed_start(struct storage_feed *feed, int *source, const char **ret_name,
-                                                struct atl_error *err);
+enum atl_code storage_feed_start(struct storage_feed *feed, int *source, const char **ret_name,
+                                 struct atl_error *err);
 /* Takes the result of the copy, and returns the final one. The feed's error explains that of the copy. */
-ATL_MUST_CHECK enum atl_code storage_feed_finish(struct storage_feed *feed, enum atl_code code,
-                                                 struct atl_error *err);
+enum atl_code storage_feed_finish(struct storage_feed *feed, enum atl_code code, struct atl_error *err);
 
 /* --- rpc.c --- */
 

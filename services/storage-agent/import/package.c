@@ -109,7 +109,7 @@ static enum atl_code open_beside(const struct package *package, struct storage_f
     const char *decoded = storage_name_unescape(name, file->arena);
     struct storage_volume volume = package->origin->package;
     struct storage_volume uploaded = {0};
-    (void)!storage_upload_name(STORAGE_IMPORT, decoded, &uploaded, NULL); /* otherwise it has no name */
+    (void)storage_upload_name(STORAGE_IMPORT, decoded, &uploaded, NULL); /* otherwise it has no name */
     const char *const names[] = {name, decoded, uploaded.file};
     for (size_t i = 0; i < ATL_COUNT(names); i++) {
         if (!storage_file_name_ok(names[i]) || !atl_copy(volume.file, sizeof volume.file, names[i]))

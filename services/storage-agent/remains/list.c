@@ -187,7 +187,8 @@ static void answer(struct atl_request *request, bool, void *user)
             add_unread(listing, part->storage);
     listing->is_answered = true;
     listing->job->request = NULL;
-    atl_request_reply(request, listing->reply != NULL ? &listing->reply->base : &listing->guest_reply->base);
+    (void)atl_request_reply(request,
+                            listing->reply != NULL ? &listing->reply->base : &listing->guest_reply->base);
 }
 
 static void release_listing(struct listing *listing)

@@ -49,7 +49,7 @@ static void on_searched(struct storage_search *search)
         record.guests = list_former_guests(op, &record);
         reply.record = atl_retired_write(&record, search->arena);
     }
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void handle_describe(struct storage_agent *agent, struct atl_request *request,
@@ -83,7 +83,7 @@ static void on_ids_found(struct storage_search *search)
     }
     for (size_t i = 0; i < search->count; i++)
         pb_storage_list_ids_reply_add_remnant(&reply, search->arena, &capacity, &search->remnants[i]);
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void handle_search(struct storage_agent *agent, struct atl_request *request,

@@ -22,7 +22,7 @@ static void read_headers(const char *text, struct atl_arena *arena)
                strchr(storage_url_public(text, arena), '?') == NULL);
     (void)storage_url_join(storage_url_folder(text, arena), text, arena);
     (void)storage_header_range(text, &first, &total);
-    (void)!storage_address_check("10.0.0.1", false, text, NULL);
+    (void)storage_address_check("10.0.0.1", false, text, NULL);
 }
 
 static void read_registry(const char *text, size_t size, struct atl_arena *arena)
@@ -34,7 +34,7 @@ static void read_registry(const char *text, size_t size, struct atl_arena *arena
                    strchr(storage_reference_file(&reference, "arm/v7", arena), '/') == NULL);
     if (storage_manifest_read(text, size, "amd64", arena, &manifest, NULL) == ATL_OK)
         atl_assert((manifest.selected.digest != NULL) != (manifest.count > 0));
-    (void)!storage_image_config_check(text, size, "amd64", NULL);
+    (void)storage_image_config_check(text, size, "amd64", NULL);
 }
 
 static void read_catalogue(const char *text, size_t size, struct atl_arena *arena)

@@ -409,7 +409,7 @@ static enum atl_code measure_item(const struct atl_walk_item *item, void *user, 
     op->bytes += bytes / (S_ISDIR(st->st_mode) ? 1 : st->st_nlink);
     op->items++;
     if (S_ISDIR(st->st_mode) && atl_pxar_path_depth(item->path) <= DEPTH_MAX)
-        (void)!atl_walk_items(item, measure_item, op, NULL); /* parts that cannot be read do not count */
+        (void)atl_walk_items(item, measure_item, op, NULL); /* parts that cannot be read do not count */
     return ATL_OK;
 }
 

@@ -31,14 +31,14 @@ struct storage_folder_copy {
 };
 
 /* from, to: both open files, or both open folders. Errors: ATL_E_LIMIT; ATL_E_CANCELLED; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int from, int to,
-                                                 struct atl_error *err);
+enum atl_code storage_folder_copy(struct storage_folder_copy *folder_copy, int from, int to,
+                                  struct atl_error *err);
 /* Copies the content of a file or a device; `to` is open for reading and writing. Errors: as above. */
-ATL_MUST_CHECK enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from,
-                                                      int to, struct atl_error *err);
+enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from, int to,
+                                       struct atl_error *err);
 /* Counts copied bytes, and pauses for the bandwidth limit. Errors: ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code storage_folder_copy_advance(struct storage_folder_copy *folder_copy,
-                                                         uint64_t bytes, struct atl_error *err);
+enum atl_code storage_folder_copy_advance(struct storage_folder_copy *folder_copy, uint64_t bytes,
+                                          struct atl_error *err);
 /* Finds the next range with data in a file or a device of this size. Returns false after an error. */
 bool storage_next_extent(int fd, off_t at, off_t size, off_t *ret_data, off_t *ret_hole);
 /* Returns the disk space that a file or folder uses. Parts that cannot be read do not count. */

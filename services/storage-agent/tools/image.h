@@ -5,11 +5,11 @@
 #include "core/image.h"
 
 /* Reads the image header of an open file in the given format. Errors: ATL_E_INVALID, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_read_image(int fd, enum storage_format format,
-                                                struct storage_image *ret_image, struct atl_error *err);
+enum atl_code storage_read_image(int fd, enum storage_format format, struct storage_image *ret_image,
+                                 struct atl_error *err);
 
 /* The same for an image that begins at an offset. */
-ATL_MUST_CHECK enum atl_code storage_read_image_at(int fd, uint64_t offset, enum storage_format format,
-                                                   struct storage_image *ret_image, struct atl_error *err);
+enum atl_code storage_read_image_at(int fd, uint64_t offset, enum storage_format format,
+                                    struct storage_image *ret_image, struct atl_error *err);
 
 #endif

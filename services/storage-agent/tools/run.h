@@ -36,7 +36,7 @@ struct storage_run {
  * Errors: ATL_E_IO with its last line on stderr; ATL_E_LIMIT if that line reports a full disk;
  * ATL_E_CANCELLED; ATL_E_DEADLINE; ATL_E_UNAVAILABLE the program is not installed.
  */
-ATL_MUST_CHECK enum atl_code storage_run(const struct storage_run *run, struct atl_error *err);
+enum atl_code storage_run(const struct storage_run *run, struct atl_error *err);
 
 /* Returns how to start the program, without its standard descriptors. The start needs capabilities. */
 struct atl_process_options storage_run_options(const struct storage_run *run, struct atl_arena *arena);

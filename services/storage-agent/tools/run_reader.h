@@ -13,9 +13,7 @@ struct storage_reader_run {
 };
 
 /* Blocks. Only the verb `serve` has no deadline. The result lives in the arena. Errors: those of the verb. */
-ATL_MUST_CHECK enum atl_code storage_reader_run(const struct storage_reader_run *reader,
-                                                struct atl_arena *arena,
-                                                Atoll__Storage__V1__ReaderResult **ret_result,
-                                                struct atl_error *err);
+enum atl_code storage_reader_run(const struct storage_reader_run *reader, struct atl_arena *arena,
+                                 Atoll__Storage__V1__ReaderResult **ret_result, struct atl_error *err);
 
 #endif

@@ -11,8 +11,8 @@
  * ret_size_bytes is the virtual size, or the file size if the header has none.
  * Errors: ATL_E_INVALID, ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code storage_source_probe(int fd, const char *name, enum storage_format *ret_format,
-                                                  uint64_t *ret_size_bytes, struct atl_error *err);
+enum atl_code storage_source_probe(int fd, const char *name, enum storage_format *ret_format,
+                                   uint64_t *ret_size_bytes, struct atl_error *err);
 
 /* A range of a file, such as a member of an archive. */
 struct storage_part {
@@ -20,12 +20,12 @@ struct storage_part {
     uint64_t offset;
     uint64_t length;
 };
-ATL_MUST_CHECK enum atl_code storage_source_probe_part(const struct storage_part *part, const char *name,
-                                                       enum storage_format *ret_format,
-                                                       uint64_t *ret_size_bytes, struct atl_error *err);
+enum atl_code storage_source_probe_part(const struct storage_part *part, const char *name,
+                                        enum storage_format *ret_format, uint64_t *ret_size_bytes,
+                                        struct atl_error *err);
 
 /* Checks that the file begins as a tar archive, which may be compressed. Errors: ATL_E_INVALID, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_source_check_template(int fd, struct atl_error *err);
+enum atl_code storage_source_check_template(int fd, struct atl_error *err);
 
 struct storage_unpack {
     const char *program; /* "gzip", "xz" and so on */
@@ -41,8 +41,7 @@ struct storage_unpack {
 };
 
 /* Errors: see storage_run(); ATL_E_LIMIT not enough space. */
-ATL_MUST_CHECK enum atl_code storage_source_unpack(const struct storage_unpack *unpack,
-                                                   struct atl_error *err);
+enum atl_code storage_source_unpack(const struct storage_unpack *unpack, struct atl_error *err);
 
 /*
  * A trusted image comes from a source that an administrator has named, and has its publisher's checksum. QEMU
@@ -61,8 +60,7 @@ bool storage_source_is_plain_qcow2(int fd);
 
 /* Reads the first sector as the guest of a raw or qcow2 volume sees it. A sector that is unallocated or
  * compressed reads as zeroes. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_source_first_sector(int fd, enum storage_format format,
-                                                         uint8_t ret_sector[STORAGE_SECTOR],
-                                                         struct atl_error *err);
+enum atl_code storage_source_first_sector(int fd, enum storage_format format,
+                                          uint8_t ret_sector[STORAGE_SECTOR], struct atl_error *err);
 
 #endif

@@ -125,7 +125,7 @@ static void answer_wait(struct storage_copy *copy, struct atl_request *request)
         pb_storage_import_wait_reply_set_lacks_space(&reply, true);
     reply.has_size_bytes = copy->state == STORAGE_COPY_DONE;
     reply.size_bytes = reply.has_size_bytes ? copy->size_bytes : 0;
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void on_wait_end(struct atl_request *request, bool, void *user)
@@ -168,7 +168,7 @@ void storage_rpc_import_cancel(struct storage_agent *agent, struct atl_request *
     if (copy != NULL)
         cancel_copy(copy);
     auto reply = pb_storage_import_cancel_reply();
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Also cancels jobs that are still being prepared. They end as soon as they start. */
@@ -182,7 +182,7 @@ void storage_rpc_stop_imports(struct storage_agent *agent, struct atl_request *r
         cancel_copy(copy);
         reply.running++;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* --- start and completion --- */

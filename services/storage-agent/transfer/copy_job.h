@@ -59,9 +59,8 @@ struct storage_copy *storage_copy_new(struct storage_agent *agent, const char *s
 /* Discards the partial volume and frees the job. */
 void storage_copy_abandon(struct storage_copy *copy);
 /* Submits the job to the pool. Errors: ATL_E_UNAVAILABLE the queue is full; the caller still owns the job. */
-ATL_MUST_CHECK enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *pool,
-                                                void (*act)(struct storage_copy *copy),
-                                                struct atl_error *err);
+enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *pool,
+                                 void (*act)(struct storage_copy *copy), struct atl_error *err);
 /* Returns the conversion into the slot, which becomes descriptor 4. The caller adds the source. */
 struct atl_qemu_img storage_copy_conversion(const struct storage_copy *copy);
 /* Cancels the transfers that keep the storage from deleting this snapshot (NULL: any) of the volume. */
@@ -76,7 +75,6 @@ bool storage_copies_are_busy(const struct storage_copies *copies);
  * Checks the image at copy->source and sets size_bytes. Blocks. name is used in errors.
  * Errors: ATL_E_INVALID the image is invalid or depends on another file.
  */
-ATL_MUST_CHECK enum atl_code storage_copy_read_source(struct storage_copy *copy, const char *name,
-                                                      struct atl_error *err);
+enum atl_code storage_copy_read_source(struct storage_copy *copy, const char *name, struct atl_error *err);
 
 #endif

@@ -14,10 +14,10 @@ struct storage_pump {
 };
 
 /* sends: the worker writes, and the caller reads. */
-ATL_MUST_CHECK enum atl_code storage_pump_start(struct storage_pump *pump, enum atl_worker_verb verb,
-                                                bool sends, struct atl_error *err);
+enum atl_code storage_pump_start(struct storage_pump *pump, enum atl_worker_verb verb, bool sends,
+                                 struct atl_error *err);
 /* `code` is the result of the caller's work. The worker's error counts if it may be the cause. */
-ATL_MUST_CHECK enum atl_code storage_pump_end(struct storage_pump *pump, enum atl_code code, bool is_cause,
-                                              struct atl_error *err);
+enum atl_code storage_pump_end(struct storage_pump *pump, enum atl_code code, bool is_cause,
+                               struct atl_error *err);
 
 #endif

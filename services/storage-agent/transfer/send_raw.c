@@ -38,7 +38,7 @@ static void *run_converter(void *user)
         .target_exists = true};
     const struct storage_run run = {
         .qemu_img = &job, .fds = fds, .fd_count = fd_count, .cancel = &converter->copy->cancel};
-    (void)!storage_run(&run, &converter->error);
+    (void)storage_run(&run, &converter->error);
     (void)close(converter->socket);
     return NULL;
 }
@@ -97,7 +97,7 @@ static enum atl_code forward_writes(struct storage_wire *wire, int socket, struc
         if (!send_all(socket, message, ATL_NBD_REPLY))
             return fail_converter(err);
     }
-    (void)!atl_read_all(socket, message, ATL_NBD_REQUEST); /* its farewell */
+    (void)atl_read_all(socket, message, ATL_NBD_REQUEST); /* its farewell */
     return ATL_OK;
 }
 

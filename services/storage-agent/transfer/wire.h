@@ -30,29 +30,28 @@ struct storage_wire *storage_wire_new(struct storage_copy *copy);
 void storage_wire_free(struct storage_wire *wire);
 
 /* Sends copy->source as one part. */
-ATL_MUST_CHECK enum atl_code storage_wire_send_file(struct storage_wire *wire, struct atl_error *err);
+enum atl_code storage_wire_send_file(struct storage_wire *wire, struct atl_error *err);
 /* send_raw.c: sends the guest's view of copy->slot.volume, an image of copy->size_bytes, as one part. */
-ATL_MUST_CHECK enum atl_code storage_wire_send_raw(struct storage_wire *wire, struct atl_error *err);
+enum atl_code storage_wire_send_raw(struct storage_wire *wire, struct atl_error *err);
 /* Sends the data that follows the room for the head in wire->buffer. It may leave out zeros. */
-ATL_MUST_CHECK enum atl_code storage_wire_send_data(struct storage_wire *wire, uint64_t offset, size_t size,
-                                                    struct atl_error *err);
+enum atl_code storage_wire_send_data(struct storage_wire *wire, uint64_t offset, size_t size,
+                                     struct atl_error *err);
 /* Sends what it reads up to the end. If the writer has succeeded, storage_wire_send_end() completes the part.
  */
-ATL_MUST_CHECK enum atl_code storage_wire_send_pipe(struct storage_wire *wire, int fd, uint64_t *ret_length,
-                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code storage_wire_send_end(struct storage_wire *wire, uint64_t length,
-                                                   struct atl_error *err);
+enum atl_code storage_wire_send_pipe(struct storage_wire *wire, int fd, uint64_t *ret_length,
+                                     struct atl_error *err);
+enum atl_code storage_wire_send_end(struct storage_wire *wire, uint64_t length, struct atl_error *err);
 /* After the last part: waits until the receiver has stored the volume. */
-ATL_MUST_CHECK enum atl_code storage_wire_finish(struct storage_wire *wire, struct atl_error *err);
+enum atl_code storage_wire_finish(struct storage_wire *wire, struct atl_error *err);
 
 /* Writes one part of at most `limit` bytes to wire->sink. */
-ATL_MUST_CHECK enum atl_code storage_wire_receive(struct storage_wire *wire, uint64_t limit,
-                                                  uint64_t *ret_length, struct atl_error *err);
+enum atl_code storage_wire_receive(struct storage_wire *wire, uint64_t limit, uint64_t *ret_length,
+                                   struct atl_error *err);
 /* text: "OK", or the error. */
 void storage_wire_send_result(struct storage_wire *wire, const char *text);
 
 /* streams.c: the parts are a history (core/history.h) and the streams of its snapshots. */
-ATL_MUST_CHECK enum atl_code storage_wire_send_streams(struct storage_wire *wire, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code storage_wire_receive_streams(struct storage_wire *wire, struct atl_error *err);
+enum atl_code storage_wire_send_streams(struct storage_wire *wire, struct atl_error *err);
+enum atl_code storage_wire_receive_streams(struct storage_wire *wire, struct atl_error *err);
 
 #endif

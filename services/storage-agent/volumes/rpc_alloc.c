@@ -42,7 +42,7 @@ static void give_folder(struct storage_job *job, const struct storage_volume *vo
     ATL_CLOSE_AT_EXIT int fd = -1;
     if (volume->format == STORAGE_SUBVOL && root_id != 0 &&
         job->driver->open(job->storage, volume, &fd, NULL) == ATL_OK)
-        (void)!files_chown(fd, "", root_id, root_id);
+        (void)files_chown(fd, "", root_id, root_id);
 }
 
 static void allocate_volume(struct storage_job *job)

@@ -176,7 +176,7 @@ static void on_dangling_reply(const struct atl_reply *reply, void *user)
         return;
     }
     check->agent->checks--;
-    atl_request_reply(check->request, &storage_damage_finish(check->damage)->base);
+    (void)atl_request_reply(check->request, &storage_damage_finish(check->damage)->base);
 }
 
 static void on_unfinished_reply(const struct atl_reply *reply, void *user)

@@ -9,7 +9,7 @@ static void find_path(struct storage_job *job)
     struct storage_info info = {0};
     auto reply = pb_local_path_reply_new(&job->arena);
     if (storage_manages(job->storage, &job->volume))
-        (void)!job->driver->inspect(job->storage, &job->volume, &info, NULL);
+        (void)job->driver->inspect(job->storage, &job->volume, &info, NULL);
     pb_local_path_reply_copy_path(
         reply, &job->arena,
         info.path[0] != '\0' ? info.path : job->driver->locate(job->storage, &job->volume, &job->arena).path);

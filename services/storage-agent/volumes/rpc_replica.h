@@ -22,14 +22,13 @@ atl_handler_fn storage_rpc_send_staged;
 void storage_serve_replica_digests(struct storage_agent *agent);
 
 /* For Receive, in the loop: finds the job's volume, and checks that this node may hold its replica. */
-ATL_MUST_CHECK enum atl_code storage_replica_check_target(struct storage_job *job,
-                                                          const Atoll__Storage__V1__ReplicaRequest *params);
+enum atl_code storage_replica_check_target(struct storage_job *job,
+                                           const Atoll__Storage__V1__ReplicaRequest *params);
 /* For Receive and Send, in a thread. They set job->err. */
-ATL_MUST_CHECK enum atl_code storage_replica_receive(struct storage_job *job,
-                                                     const Atoll__Storage__V1__ReplicaRequest *params,
-                                                     struct storage_slot *ret_slot);
-ATL_MUST_CHECK enum atl_code storage_replica_open(struct storage_job *job,
-                                                  const Atoll__Storage__V1__ReplicaRequest *params,
-                                                  int *ret_fd, enum storage_format *ret_format);
+enum atl_code storage_replica_receive(struct storage_job *job,
+                                      const Atoll__Storage__V1__ReplicaRequest *params,
+                                      struct storage_slot *ret_slot);
+enum atl_code storage_replica_open(struct storage_job *job, const Atoll__Storage__V1__ReplicaRequest *params,
+                                   int *ret_fd, enum storage_format *ret_format);
 
 #endif

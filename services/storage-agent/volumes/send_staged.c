@@ -66,7 +66,7 @@ static void send_staged(struct storage_copy *copy)
     wire->expected_bytes = copy->size_bytes;
     if (atl_stream_connect_until(&copy->offer, CHANNEL, &wait, &wire->stream, &copy->err) == ATL_OK &&
         send_image(wire, &copy->err) == ATL_OK)
-        (void)!storage_wire_finish(wire, &copy->err); /* copy->err has the result */
+        (void)storage_wire_finish(wire, &copy->err); /* copy->err has the result */
     storage_wire_free(wire);
 }
 

@@ -12,10 +12,9 @@
  * image whose current state is the snapshot. It is -1 if the sizes are equal or the snapshot does not exist.
  * Errors: ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code storage_snapshot_view_open(int image_fd, const char *name, int *ret_fd,
-                                                        struct atl_error *err);
+enum atl_code storage_snapshot_view_open(int image_fd, const char *name, int *ret_fd, struct atl_error *err);
 /* Changes *size_bytes to the size of the snapshot, if that differs from the disk's. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_snapshot_view_measure(int image_fd, const char *name,
-                                                           uint64_t *size_bytes, struct atl_error *err);
+enum atl_code storage_snapshot_view_measure(int image_fd, const char *name, uint64_t *size_bytes,
+                                            struct atl_error *err);
 
 #endif

@@ -21,18 +21,17 @@ struct storage_lock {
 };
 
 /* Call storage_lock_release() also after a failure. Errors: ATL_E_STATE it is held, or the quorum is lost. */
-ATL_MUST_CHECK enum atl_code storage_lock_acquire(const struct storage_definition *storage,
-                                                  struct storage_lock *lock, struct atl_error *err);
+enum atl_code storage_lock_acquire(const struct storage_definition *storage, struct storage_lock *lock,
+                                   struct atl_error *err);
 /* Leaves the lock to storage_lock_tidy() if the tool still runs or the tree does not answer. */
 void storage_lock_release(struct storage_lock *lock);
 /* Releases a lock that this node holds without a running change. */
 void storage_lock_tidy(const struct storage_definition *storage);
 /* Removes the lock of a node that is switched off. Errors: ATL_E_STATE that node does not hold it. */
-ATL_MUST_CHECK enum atl_code storage_lock_break(const struct storage_definition *storage, const char *holder,
-                                                struct atl_error *err);
+enum atl_code storage_lock_break(const struct storage_definition *storage, const char *holder,
+                                 struct atl_error *err);
 
 /* Asks whether high availability has fenced the node, and has not seen it since. */
-ATL_MUST_CHECK enum atl_code storage_read_fenced(const char *node, bool *ret_is_fenced,
-                                                 struct atl_error *err);
+enum atl_code storage_read_fenced(const char *node, bool *ret_is_fenced, struct atl_error *err);
 
 #endif

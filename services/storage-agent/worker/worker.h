@@ -23,10 +23,8 @@ Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_d
  * Sends the line and blocks for the reply, while the worker reports progress. `progress` may be NULL.
  * Errors: those of the reply; ATL_E_UNAVAILABLE the worker is down; ATL_E_DEADLINE it is silent.
  */
-ATL_MUST_CHECK enum atl_code storage_worker_send(const char *line, atomic_uint *progress,
-                                                 struct atl_arena *arena,
-                                                 Atoll__Storage__V1__WorkerReply **ret_reply,
-                                                 struct atl_error *err);
+enum atl_code storage_worker_send(const char *line, atomic_uint *progress, struct atl_arena *arena,
+                                  Atoll__Storage__V1__WorkerReply **ret_reply, struct atl_error *err);
 
 struct storage_worker_call {
     enum atl_worker_verb verb;
@@ -50,8 +48,8 @@ struct storage_worker_call {
     Atoll__Storage__V1__WorkerReply *reply; /* set on success */
 };
 /* Fails at once if the storage is not active. Errors: as above, and ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code storage_worker_call(const struct storage_definition *storage,
-                                                 struct storage_worker_call *call, struct atl_error *err);
+enum atl_code storage_worker_call(const struct storage_definition *storage, struct storage_worker_call *call,
+                                  struct atl_error *err);
 
 /* --- health.c: one thread at a time asks for the status of a storage, and all callers share its answer ---
  */
@@ -61,16 +59,14 @@ enum storage_freshness {
     STORAGE_FRESH, /* an answer of the last second, unless the storage is known to hang */
 };
 /* ret_usage may be NULL. Errors: ATL_E_STATE "storage 'x' is not active: ...". */
-ATL_MUST_CHECK enum atl_code storage_health_read(const struct storage_definition *storage,
-                                                 enum storage_freshness freshness,
-                                                 struct storage_usage *ret_usage, struct atl_error *err);
+enum atl_code storage_health_read(const struct storage_definition *storage, enum storage_freshness freshness,
+                                  struct storage_usage *ret_usage, struct atl_error *err);
 /* Never waits. Returns false unless the last answer was good. */
 bool storage_health_peek(const struct storage_definition *storage, struct storage_usage *ret_usage);
 /* The next read waits for a new answer. */
 void storage_health_forget(const char *id);
 /* For a report: fails if the first answer of a storage with devices takes longer than a request may wait. */
-ATL_MUST_CHECK enum atl_code storage_health_require_answer(const struct storage_definition *storage,
-                                                           struct atl_error *err);
+enum atl_code storage_health_require_answer(const struct storage_definition *storage, struct atl_error *err);
 /* For a task that needs nothing from the status: counts the storage as active, without a probe. */
 void storage_health_assume(const struct storage_definition *storage);
 
@@ -85,26 +81,25 @@ struct storage_hold {
     bool is_brief; /* nobody holds it; the caller opens it at once */
 };
 /* Activates the volume. The reply lives in the arena. */
-ATL_MUST_CHECK enum atl_code storage_holders_add(const struct storage_definition *storage,
-                                                 const struct storage_volume *volume,
-                                                 const struct storage_hold *hold, struct atl_arena *arena,
-                                                 Atoll__Storage__V1__WorkerReply **ret_reply,
-                                                 struct atl_error *err);
+enum atl_code storage_holders_add(const struct storage_definition *storage,
+                                  const struct storage_volume *volume, const struct storage_hold *hold,
+                                  struct atl_arena *arena, Atoll__Storage__V1__WorkerReply **ret_reply,
+                                  struct atl_error *err);
 /* Activates the volume, and opens it for reading. The descriptor is the holder. snapshot may be NULL. */
-ATL_MUST_CHECK enum atl_code storage_holders_open(const struct storage_definition *storage,
-                                                  const struct storage_volume *volume, const char *snapshot,
-                                                  int *ret_fd, struct atl_error *err);
+enum atl_code storage_holders_open(const struct storage_definition *storage,
+                                   const struct storage_volume *volume, const char *snapshot, int *ret_fd,
+                                   struct atl_error *err);
 /* The guest no longer holds the volume. */
 void storage_holders_release(const struct storage_volume *volume);
 /* The guest no longer holds the layers of the volume (core/chain.h). */
 void storage_holders_release_layers(const struct storage_volume *volume);
 /* Adds a holder to a volume that the caller has open. */
-ATL_MUST_CHECK enum atl_code storage_holders_keep(const struct storage_volume *volume,
-                                                  const struct storage_hold *hold, struct atl_error *err);
+enum atl_code storage_holders_keep(const struct storage_volume *volume, const struct storage_hold *hold,
+                                   struct atl_error *err);
 /* Deactivates the volume now. Errors: ATL_E_CONFLICT it is open. */
-ATL_MUST_CHECK enum atl_code storage_holders_evict(const struct storage_definition *storage,
-                                                   const struct storage_volume *volume, const char *snapshot,
-                                                   struct atl_error *err);
+enum atl_code storage_holders_evict(const struct storage_definition *storage,
+                                    const struct storage_volume *volume, const char *snapshot,
+                                    struct atl_error *err);
 /* Deactivates at once those snapshots of the volume that have no holder. */
 void storage_holders_collect_snapshots(const struct storage_definition *storage,
                                        const struct storage_volume *volume);

@@ -52,7 +52,7 @@ static void unregister_osd(struct worker_ceph_job *node)
     const char *json =
         atl_json_format(node->arena, "{'prefix':'osd %s-actual','id':%s,'yes_i_really_mean_it':true}",
                         node->job->name != NULL ? "destroy" : "purge", node->report->text);
-    (void)!worker_ceph_command(node, json, NULL, NULL); /* the caller reports the first failure */
+    (void)worker_ceph_command(node, json, NULL, NULL); /* the caller reports the first failure */
 }
 
 enum atl_code worker_ceph_create_direct_osd(struct worker_ceph_job *node, struct atl_error *err)

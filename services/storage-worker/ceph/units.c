@@ -32,7 +32,7 @@ static enum atl_code control_unit(struct worker_ceph_job *node, enum atl_ceph_ac
 {
     const char *unit = atl_arena_format(node->arena, "ceph-%s@%s.service", kind, name);
     if (action == ATL_CEPH_REMOVE) {
-        (void)!run_on_unit(node, ATL_UNIT_DISABLE_RUNTIME, unit, NULL); /* ceph-volume's link */
+        (void)run_on_unit(node, ATL_UNIT_DISABLE_RUNTIME, unit, NULL); /* ceph-volume's link */
         return run_on_unit(node, ATL_UNIT_DISABLE_AND_STOP, unit, err);
     }
 
@@ -40,7 +40,7 @@ static enum atl_code control_unit(struct worker_ceph_job *node, enum atl_ceph_ac
      * Reset the unit's start limit: Ceph's units allow three starts in half an hour. This fails, harmlessly,
      * for a unit that is not loaded.
      */
-    (void)!run_on_unit(node, ATL_UNIT_RESET_FAILED, unit, NULL);
+    (void)run_on_unit(node, ATL_UNIT_RESET_FAILED, unit, NULL);
     if (action == ATL_CEPH_START)
         return run_on_unit(node, ATL_UNIT_START, unit, err);
     if (action == ATL_CEPH_STOP)
@@ -122,7 +122,7 @@ static enum atl_code control_service(struct worker_ceph_job *node, enum atl_ceph
     if (is_supervised(node, service) && (!starts || action == ATL_CEPH_RESTART)) {
         const enum atl_runit_action stop = disables ? ATL_RUNIT_FORCE_SHUTDOWN : ATL_RUNIT_FORCE_STOP;
         /* Ignore the result: sv fails if it had to kill the daemon. */
-        (void)!worker_ceph_run_tool(node, atl_runit_control(stop, service, 90, node->arena), NULL);
+        (void)worker_ceph_run_tool(node, atl_runit_control(stop, service, 90, node->arena), NULL);
     }
     if (disables)
         return WORKER_CEPH_RUN(node, err, "coreutils", "rm", "-rf", service);

@@ -39,7 +39,7 @@ const struct worker_lv *worker_lvs_find(const struct worker_lvs *lvs, const char
 
 /* Checks an activated thin pool. Errors: ATL_E_IO it has failed, is read-only, or does not report its usage.
  */
-ATL_MUST_CHECK enum atl_code worker_lvs_check_pool(const struct worker_lv *pool, struct atl_error *err);
+enum atl_code worker_lvs_check_pool(const struct worker_lv *pool, struct atl_error *err);
 /* Returns the usage of a thin pool and its warnings. */
 Atoll__Storage__V1__WorkerStatus *worker_lvs_judge(const struct worker_lvs *lvs, const struct worker_lv *pool,
                                                    struct atl_arena *arena);

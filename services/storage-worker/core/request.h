@@ -14,9 +14,8 @@ bool worker_name_ok(const char *name);
  * The request has `settings`, and either a job in `ceph` or `disks`, or a type, a verb and the fields that
  * the verb needs. Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED.
  */
-ATL_MUST_CHECK enum atl_code worker_request_read(const char *text, size_t length, struct atl_arena *arena,
-                                                 Atoll__Storage__V1__WorkerRequest **ret_request,
-                                                 struct atl_error *err);
+enum atl_code worker_request_read(const char *text, size_t length, struct atl_arena *arena,
+                                  Atoll__Storage__V1__WorkerRequest **ret_request, struct atl_error *err);
 
 /* True if the job only sends commands to Ceph. Its driver keeps the connection for the next one. */
 bool worker_request_is_ceph_command(const Atoll__Storage__V1__WorkerRequest *request);

@@ -30,9 +30,8 @@ const char *worker_pool_record_write(const struct worker_pool_record *record, st
 bool worker_pool_may_use(const struct worker_pool_record *record, enum worker_origin origin);
 
 /* Chooses the pool in the output of `zpool import`, and changes that text. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code worker_pool_choose(char *listing, const char *name,
-                                                const struct worker_pool_record *record, uint64_t *ret_guid,
-                                                struct atl_error *err);
+enum atl_code worker_pool_choose(char *listing, const char *name, const struct worker_pool_record *record,
+                                 uint64_t *ret_guid, struct atl_error *err);
 
 #define WORKER_MOUNT_COLUMNS "name,canmount,mounted,keystatus,mountpoint"
 /* Returns the next file system of such a report that waits to be mounted, or NULL. Changes the text. */

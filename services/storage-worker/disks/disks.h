@@ -21,10 +21,9 @@ struct worker_disks {
 typedef enum atl_code worker_disks_fn(struct worker_disks *disks, struct atl_error *err);
 
 /* actions.c. Runs a program without a time limit, because its work can grow with the disk. */
-ATL_MUST_CHECK enum atl_code worker_disks_run(struct worker_disks *disks, const char *package,
-                                              const char *const *argv, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code worker_disks_run_tool(struct worker_disks *disks, struct atl_tool tool,
-                                                   struct atl_error *err);
+enum atl_code worker_disks_run(struct worker_disks *disks, const char *package, const char *const *argv,
+                               struct atl_error *err);
+enum atl_code worker_disks_run_tool(struct worker_disks *disks, struct atl_tool tool, struct atl_error *err);
 #define WORKER_DISKS_RUN(disks, err, package, ...)                                                           \
     worker_disks_run(disks, package, (const char *const[]){__VA_ARGS__, NULL}, err)
 
@@ -35,9 +34,8 @@ Atoll__Disk__V1__Disk *worker_disks_at(const struct worker_disks *disks, const c
 
 /* osds.c. The first marks the surveyed disks that an OSD uses. */
 worker_disks_fn worker_disks_mark_osds;
-ATL_MUST_CHECK enum atl_code worker_disks_ceph_volumes(struct worker_disks *disks,
-                                                       Atoll__Ceph__V1__Report *ret_report,
-                                                       struct atl_error *err);
+enum atl_code worker_disks_ceph_volumes(struct worker_disks *disks, Atoll__Ceph__V1__Report *ret_report,
+                                        struct atl_error *err);
 
 /* raw.c */
 worker_disks_fn worker_disks_initialize, worker_disks_wipe;
@@ -64,16 +62,15 @@ worker_disks_fn worker_disks_arc, worker_disks_set_arc;
 void worker_disks_limit_arc(struct worker_disks *disks);
 
 /* pool.c. Labels the devices of the imported pools. */
-ATL_MUST_CHECK enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_labels *users,
-                                                     struct atl_error *err);
+enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_labels *users,
+                                      struct atl_error *err);
 /* Runs zpool or zfs for a report. */
-ATL_MUST_CHECK enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, struct atl_tool tool,
-                                                  char **ret_output, struct atl_error *err);
+enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, struct atl_tool tool, char **ret_output,
+                                   struct atl_error *err);
 
 /* Serves the job in call->in->disks. */
 worker_verb_fn worker_serve_disks;
 /* Holds the lock of the disks, so that nothing takes a disk between its check and its use. */
-ATL_MUST_CHECK enum atl_code worker_disks_run_locked(struct worker_call *call, worker_verb_fn *fn,
-                                                     struct atl_error *err);
+enum atl_code worker_disks_run_locked(struct worker_call *call, worker_verb_fn *fn, struct atl_error *err);
 
 #endif

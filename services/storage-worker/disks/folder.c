@@ -58,8 +58,7 @@ static enum atl_code make_partition(struct worker_disks *disks, const char *disk
         if (access(*ret_device, F_OK) == 0)
             return ATL_OK;
         /* udev had the disk open. */
-        (void)!worker_disks_run_tool(disks, atl_disk_partitions(ATL_PARTITIONS_ADD, disk, disks->arena),
-                                     NULL);
+        (void)worker_disks_run_tool(disks, atl_disk_partitions(ATL_PARTITIONS_ADD, disk, disks->arena), NULL);
     } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_IO, NULL, "the kernel does not show the new partition %s", *ret_device);
 }
@@ -105,7 +104,7 @@ static enum atl_code make_folder(struct worker_disks *disks, const char *path, c
         &(const struct atl_fs_replace_options){.mode = 0644, .sync = true, .sync_folder = true}, err));
     enum atl_code code = mount_folder(disks, device, path, strrchr(file, '/') + 1, err);
     if (code != ATL_OK)
-        (void)!remove_unit(disks, file, NULL);
+        (void)remove_unit(disks, file, NULL);
     return code;
 }
 
@@ -131,7 +130,7 @@ enum atl_code worker_disks_create_folder(struct worker_disks *disks, struct atl_
         return ATL_OK;
     enum atl_code code = make_folder(disks, path, file, is_xfs, err);
     if (code != ATL_OK) /* the disk was empty */
-        (void)!worker_disks_wipe_noted(disks, NULL);
+        (void)worker_disks_wipe_noted(disks, NULL);
     return code;
 }
 

@@ -90,7 +90,7 @@ enum atl_code worker_disks_create_thin_pool(struct worker_disks *disks, struct a
                           NULL, err);
     if (code != ATL_OK &&
         worker_lvm_run_on(disks->call, device, ATL_ARGS("vgremove", "--force", name), NULL, NULL) == ATL_OK)
-        (void)!worker_lvm_run_on(disks->call, device, ATL_ARGS("pvremove", device), NULL, NULL);
+        (void)worker_lvm_run_on(disks->call, device, ATL_ARGS("pvremove", device), NULL, NULL);
     return code;
 }
 

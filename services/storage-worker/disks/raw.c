@@ -18,7 +18,7 @@ constexpr atl_ns PROBE_TIMEOUT = 30 * ATL_SECOND;
 void worker_disks_settle(struct worker_disks *disks)
 {
     if (access("/run/udev/control", F_OK) == 0) /* a later step fails if udev is too late */
-        (void)!WORKER_DISKS_RUN(disks, NULL, "udev", "udevadm", "settle", "--timeout=60");
+        (void)WORKER_DISKS_RUN(disks, NULL, "udev", "udevadm", "settle", "--timeout=60");
 }
 
 /* The kernel refuses this while anything has claimed the device or a partition, in any namespace. */
@@ -160,7 +160,7 @@ static enum atl_code wipe_disk(struct worker_disks *disks, const Atoll__Disk__V1
         worker_disks_settle(disks);
     }
     if (code == ATL_OK && disk->parent == NULL) /* it fails if the disk had no partitions */
-        (void)!worker_disks_run_tool(
+        (void)worker_disks_run_tool(
             disks, atl_disk_partitions(ATL_PARTITIONS_FORGET, disk->devpath, disks->arena), NULL);
     worker_disks_settle(disks);
     return code;

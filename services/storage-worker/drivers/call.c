@@ -31,7 +31,7 @@ static void write_line(const Atoll__Storage__V1__WorkerReply *reply)
     ATL_BUF_AT_EXIT struct atl_buf line = {0};
     atl_json_encode(&atl_msg_storage_v1_WorkerReply, &reply->base, &line, NULL);
     atl_buf_char(&line, '\n');
-    (void)!atl_write_all(STDOUT_FILENO, line.data, line.length);
+    (void)atl_write_all(STDOUT_FILENO, line.data, line.length);
 }
 
 void worker_send(const Atoll__Storage__V1__WorkerReply *reply)

@@ -65,11 +65,11 @@ void worker_expect(atl_ns time);
  * Runs the program, keeps the agent waiting, and lets the program hold the storage's lock. ret_output may be
  * NULL. Errors: ATL_E_IO, with the program's message.
  */
-ATL_MUST_CHECK enum atl_code worker_run(struct worker_call *call, const struct atl_tool *tool,
-                                        char **ret_output, struct atl_error *err);
+enum atl_code worker_run(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
+                         struct atl_error *err);
 /* Runs the tool, and adds what it lists to the reply. */
-ATL_MUST_CHECK enum atl_code worker_scan(struct worker_call *call, const struct atl_tool *tool,
-                                         enum worker_listing listing, struct atl_error *err);
+enum atl_code worker_scan(struct worker_call *call, const struct atl_tool *tool, enum worker_listing listing,
+                          struct atl_error *err);
 
 /* Returns the path of a file in a folder of RUN that only root can read, and creates that folder. */
 char *worker_private_path(const struct worker_call *call, const char *folder, const char *name);
@@ -78,12 +78,11 @@ char *worker_private_path(const struct worker_call *call, const char *folder, co
  * NULL. An earlier driver may still work, although the agent has given up on it. Errors:
  * ATL_REASON_CHANGE_IN_PROGRESS; ATL_E_IO for the status.
  */
-ATL_MUST_CHECK enum atl_code worker_run_locked(struct worker_call *call, const char *storage,
-                                               const char *volume, worker_verb_fn *fn, struct atl_error *err);
+enum atl_code worker_run_locked(struct worker_call *call, const char *storage, const char *volume,
+                                worker_verb_fn *fn, struct atl_error *err);
 /* Writes a secret of the storage to such a file, because the arguments of a program are public. */
-ATL_MUST_CHECK enum atl_code worker_write_secret(const struct worker_call *call, const char *ending,
-                                                 const char *text, const char **ret_path,
-                                                 struct atl_error *err);
+enum atl_code worker_write_secret(const struct worker_call *call, const char *ending, const char *text,
+                                  const char **ret_path, struct atl_error *err);
 /* Returns a short file of sysfs without its line end, or "". */
 const char *worker_read_attribute(const struct worker_call *call, const char *folder, const char *name);
 /* Returns the type of the file system that is mounted at the path, or NULL. */
@@ -94,6 +93,6 @@ Atoll__Storage__V1__WorkerVolume *worker_add_volume(struct worker_call *call, co
 /* For a stream that holds a folder in place of an image, or the reverse. */
 enum atl_code worker_fail_stream_kind(const struct worker_call *call, struct atl_error *err);
 /* Fails if a setting that the driver needs is NULL. */
-ATL_MUST_CHECK enum atl_code worker_require(const char *value, const char *setting, struct atl_error *err);
+enum atl_code worker_require(const char *value, const char *setting, struct atl_error *err);
 
 #endif

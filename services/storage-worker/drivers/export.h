@@ -26,12 +26,11 @@ char *worker_export_path(const struct worker_call *call, const char *volume, con
 void worker_export_make_folder(const struct worker_call *call);
 
 /* Starts the export unless it runs, and sets the reply's path. Replaces a read-only one for a writer. */
-ATL_MUST_CHECK enum atl_code worker_export_start(struct worker_call *call, const struct worker_export *export,
-                                                 struct atl_error *err);
+enum atl_code worker_export_start(struct worker_call *call, const struct worker_export *export,
+                                  struct atl_error *err);
 /* Succeeds if there is no export. Errors: ATL_E_CONFLICT it is in use. */
 worker_verb_fn worker_export_stop;
 /* Tells the export, if there is one, that the disk has grown. */
-ATL_MUST_CHECK enum atl_code worker_export_grow(const struct worker_call *call, uint64_t size_bytes,
-                                                struct atl_error *err);
+enum atl_code worker_export_grow(const struct worker_call *call, uint64_t size_bytes, struct atl_error *err);
 
 #endif

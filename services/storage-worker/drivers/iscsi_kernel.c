@@ -87,8 +87,8 @@ static void rescan_sessions(struct worker_call *call)
 {
     for (char **session = find_sessions(call); *session != NULL; session++)
         if (is_logged_in(call, *session)) /* after a failure, the known LUNs remain */
-            (void)!RUN(call, NULL, NULL, "iscsiadm", "--mode=session", "--sid",
-                       last_part(*session) + strlen("session"), "--rescan");
+            (void)RUN(call, NULL, NULL, "iscsiadm", "--mode=session", "--sid",
+                      last_part(*session) + strlen("session"), "--rescan");
 }
 
 static enum atl_code log_in(struct worker_call *call, const char *address, struct atl_error *err)
@@ -236,9 +236,9 @@ static void update_maps(struct worker_call *call)
         const struct lun *lun = &luns.items[i];
         const char *path = device_path(call, lun);
         if (lun->map == NULL && lun->path_count > 1 && RUN(call, NULL, NULL, MULTIPATH, "-a", path) == ATL_OK)
-            (void)!RUN(call, NULL, NULL, MULTIPATH, path);
+            (void)RUN(call, NULL, NULL, MULTIPATH, path);
         if (lun->map != NULL && read_size(call, lun->map) < read_size(call, lun->disk))
-            (void)!RUN(call, NULL, NULL, "multipathd", "resize", "map", last_part(path));
+            (void)RUN(call, NULL, NULL, "multipathd", "resize", "map", last_part(path));
     }
 }
 
@@ -310,7 +310,7 @@ static bool claim_discovery(const struct worker_call *call)
     const char *path = worker_private_path(call, "discoveries", call->in->storage);
     if (stat(path, &st) == 0 && labs(time(NULL) - st.st_mtime) < DISCOVERY_PERIOD_S)
         return false;
-    (void)!atl_fs_replace(path, "", 0, NULL, NULL); /* without it, each status discovers */
+    (void)atl_fs_replace(path, "", 0, NULL, NULL); /* without it, each status discovers */
     return true;
 }
 

@@ -11,29 +11,24 @@ constexpr atl_ns WORKER_LVM_REPORT_TIMEOUT = 30 * ATL_SECOND;
  * Runs `lvm` with these words, which end with NULL, on the devices of the storage's volume group. ret_output
  * may be NULL. Errors: INVALID, LIMIT, CONFLICT, EXISTS, IO.
  */
-ATL_MUST_CHECK enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
-                                            char **ret_output, struct atl_error *err);
+enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words, char **ret_output,
+                             struct atl_error *err);
 #define WORKER_LVM(call, err, ...) worker_lvm_run(call, (const char *const[]){__VA_ARGS__, NULL}, NULL, err)
 /* The same for an lvcreate that may be the first command of a request. */
-ATL_MUST_CHECK enum atl_code worker_lvm_create(struct worker_call *call, const char *const *words,
-                                               struct atl_error *err);
+enum atl_code worker_lvm_create(struct worker_call *call, const char *const *words, struct atl_error *err);
 /* Runs `lvm` for any group. These two need no setting. */
-ATL_MUST_CHECK enum atl_code worker_lvm_run_in(struct worker_call *call, const char *group,
-                                               const char *const *words, char **ret_output,
-                                               struct atl_error *err);
+enum atl_code worker_lvm_run_in(struct worker_call *call, const char *group, const char *const *words,
+                                char **ret_output, struct atl_error *err);
 /* The same for devices, divided by commas. NULL: all that the filters allow, except the silent ones. */
-ATL_MUST_CHECK enum atl_code worker_lvm_run_on(struct worker_call *call, const char *devices,
-                                               const char *const *words, char **ret_output,
-                                               struct atl_error *err);
+enum atl_code worker_lvm_run_on(struct worker_call *call, const char *devices, const char *const *words,
+                                char **ret_output, struct atl_error *err);
 /* Returns the report of lvs about the storage's volume group. */
-ATL_MUST_CHECK enum atl_code worker_lvm_report_volumes(struct worker_call *call, char **ret_report,
-                                                       struct atl_error *err);
+enum atl_code worker_lvm_report_volumes(struct worker_call *call, char **ret_report, struct atl_error *err);
 
-ATL_MUST_CHECK enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs,
-                                             struct atl_error *err);
+enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err);
 /* Also finds the volume of the request. Errors: ATL_E_ABSENT it is missing or belongs to another storage. */
-ATL_MUST_CHECK enum atl_code worker_lvm_find(struct worker_call *call, struct worker_lvs *ret_lvs,
-                                             const struct worker_lv **ret_lv, struct atl_error *err);
+enum atl_code worker_lvm_find(struct worker_call *call, struct worker_lvs *ret_lvs,
+                              const struct worker_lv **ret_lv, struct atl_error *err);
 
 /* Return "VG/NAME", and the name of a snapshot of the request's volume. */
 const char *worker_lvm_full_name(const struct worker_call *call, const char *name);

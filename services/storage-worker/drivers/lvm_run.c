@@ -128,7 +128,7 @@ static void remember_members(const struct worker_call *call, const char *path,
     const struct atl_fs_replace_options options = {
         .temporary = atl_arena_format(call->arena, "%s %d", path, getpid())};
     if (members->is_complete && members->is_unique && strcmp(text, read_or_empty(call, path)) != 0)
-        (void)!atl_fs_replace(path, text, strlen(text), &options, NULL);
+        (void)atl_fs_replace(path, text, strlen(text), &options, NULL);
 }
 
 /* Without a record, `devices` is NULL. */

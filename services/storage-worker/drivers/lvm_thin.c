@@ -41,8 +41,8 @@ static enum atl_code thin_status(struct worker_call *call, struct atl_error *err
         ATL_TRY(find_pool(call, &lvs, &pool, err));
     for (const char **name = worker_lvs_stale_templates(&lvs, pool, atl_clock_wall_seconds(), call->arena);
          *name != NULL; name++)
-        (void)!WORKER_LVM(call, NULL, "lvremove", "--yes",
-                          worker_lvm_full_name(call, *name)); /* or the next one does */
+        (void)WORKER_LVM(call, NULL, "lvremove", "--yes",
+                         worker_lvm_full_name(call, *name)); /* or the next one does */
     Atoll__Storage__V1__WorkerStatus *status = call->out->status = worker_lvs_judge(&lvs, pool, call->arena);
     pb_storage_worker_status_set_rollback(status, "any");
     pb_storage_worker_status_set_freezes(status, true);
@@ -107,7 +107,7 @@ static enum atl_code create_with_staging(struct worker_call *call, const struct 
     if (code == ATL_OK)
         code = create_empty(call, staging, err);
     if (code != ATL_OK)
-        (void)!WORKER_LVM(call, NULL, "lvremove", "--yes", worker_lvm_full_name(call, call->in->volume));
+        (void)WORKER_LVM(call, NULL, "lvremove", "--yes", worker_lvm_full_name(call, call->in->volume));
     call->out->path = atl_arena_format(call->arena, "/dev/%s", worker_lvm_full_name(call, staging));
     return code;
 }
@@ -135,8 +135,8 @@ static enum atl_code thin_publish(struct worker_call *call, struct atl_error *er
     if (worker_lvs_find(&lvs, staging) == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "volume '%s' has no unpacked template", call->in->volume);
     if (call->in->template_key != NULL && worker_lvs_has_room_for_templates(pool))
-        (void)!WORKER_LVM(call, NULL, "lvcreate", "--snapshot", "--permission=r", "--name",
-                          template_name(call, call->in->size_bytes), worker_lvm_full_name(call, staging));
+        (void)WORKER_LVM(call, NULL, "lvcreate", "--snapshot", "--permission=r", "--name",
+                         template_name(call, call->in->size_bytes), worker_lvm_full_name(call, staging));
     ATL_TRY(remove_if_listed(call, &lvs, call->in->volume, err));
     return WORKER_LVM(call, err, "lvrename", call->settings->vgname, staging, call->in->volume);
 }
@@ -221,7 +221,7 @@ static enum atl_code thin_rollback(struct worker_call *call, struct atl_error *e
     enum atl_code code = remove_if_listed(call, &lvs, call->in->volume, err);
     if (code == ATL_OK)
         return WORKER_LVM(call, err, "lvrename", call->settings->vgname, next, call->in->volume);
-    (void)!WORKER_LVM(call, NULL, "lvremove", "--yes", worker_lvm_full_name(call, next));
+    (void)WORKER_LVM(call, NULL, "lvremove", "--yes", worker_lvm_full_name(call, next));
     return code;
 }
 

@@ -13,14 +13,14 @@ struct worker_mount {
 };
 
 /* Mounts the storage unless it is mounted, and puts its usage into the reply. */
-ATL_MUST_CHECK enum atl_code worker_mount_status(struct worker_call *call, const struct worker_mount *mount,
-                                                 struct atl_error *err);
+enum atl_code worker_mount_status(struct worker_call *call, const struct worker_mount *mount,
+                                  struct atl_error *err);
 
 /* Unmounts a storage after its file system was destroyed. Blocked calls on it fail. */
-ATL_MUST_CHECK enum atl_code worker_mount_abandon(struct worker_call *call, const char *storage,
-                                                  const char *kind, struct atl_error *err);
+enum atl_code worker_mount_abandon(struct worker_call *call, const char *storage, const char *kind,
+                                   struct atl_error *err);
 
 /* Fails within three seconds if the server accepts no connection. The mount programs try for minutes. */
-ATL_MUST_CHECK enum atl_code worker_probe_port(const char *server, const char *port, struct atl_error *err);
+enum atl_code worker_probe_port(const char *server, const char *port, struct atl_error *err);
 
 #endif

@@ -13,11 +13,10 @@ constexpr atl_ns WORKER_ZFS_REPORT_TIMEOUT = ATL_MINUTE;
 
 /* Runs a program on the machine that has the pool. Repeats it for a while if a dataset is busy. Errors:
  * LIMIT, CONFLICT, EXISTS, ABSENT, IO. */
-ATL_MUST_CHECK enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *tool,
-                                            char **ret_output, struct atl_error *err);
+enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
+                             struct atl_error *err);
 /* The same, with the time limit of a change. */
-ATL_MUST_CHECK enum atl_code worker_zfs_change(struct worker_call *call, struct atl_tool tool,
-                                               struct atl_error *err);
+enum atl_code worker_zfs_change(struct worker_call *call, struct atl_tool tool, struct atl_error *err);
 #define WORKER_ZFS(call, err, ...) worker_zfs_change(call, ATL_ZFS((call)->arena, __VA_ARGS__), err)
 
 /* Returns the first part of the setting `pool`. */
@@ -28,20 +27,18 @@ char *worker_zfs_name(const struct worker_call *call, const char *volume, const 
 const char *worker_zfs_view(const struct worker_call *call, const char *snapshot);
 
 /* Reads a volume and its snapshots, the oldest first. The first item is the volume. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code worker_zfs_describe(struct worker_call *call, const char *volume,
-                                                 struct worker_datasets *ret_datasets, struct atl_error *err);
+enum atl_code worker_zfs_describe(struct worker_call *call, const char *volume,
+                                  struct worker_datasets *ret_datasets, struct atl_error *err);
 /* Returns the volume of the request, or the view of its snapshot, which it creates. */
-ATL_MUST_CHECK enum atl_code worker_zfs_open(struct worker_call *call,
-                                             const struct worker_dataset **ret_dataset,
-                                             struct atl_error *err);
+enum atl_code worker_zfs_open(struct worker_call *call, const struct worker_dataset **ret_dataset,
+                              struct atl_error *err);
 
 /* The verb `status`, which also gives the GUID of the pool. */
-ATL_MUST_CHECK enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid,
-                                               struct atl_error *err);
+enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid, struct atl_error *err);
 /* Sets the quota of the request's folder. ZFS refuses one below the data, so it is raised to the data and
  * this much room. */
-ATL_MUST_CHECK enum atl_code worker_zfs_fit_quota(struct worker_call *call, uint64_t quota_bytes,
-                                                  uint64_t room_bytes, struct atl_error *err);
+enum atl_code worker_zfs_fit_quota(struct worker_call *call, uint64_t quota_bytes, uint64_t room_bytes,
+                                   struct atl_error *err);
 
 /* These verbs do not know how a volume is reached. `list` and `inspect` give the paths of a local pool. */
 worker_verb_fn worker_zfs_list, worker_zfs_inspect, worker_zfs_create, worker_zfs_resize, worker_zfs_rename,
@@ -54,11 +51,10 @@ const char *worker_zvol_name(const struct worker_call *call, int fd);
 /* zfs_import.c: imports and mounts the storage's pool. */
 worker_verb_fn worker_zfs_import_pool;
 /* Records the imported pool as the node's own. Errors: ATL_E_IO it lies on the volume of a guest. */
-ATL_MUST_CHECK enum atl_code worker_zfs_remember_pool(struct worker_call *call, uint64_t guid,
-                                                      struct atl_error *err);
+enum atl_code worker_zfs_remember_pool(struct worker_call *call, uint64_t guid, struct atl_error *err);
 
 /* zfs_iscsi.c: runs the program on the server. */
-ATL_MUST_CHECK enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct atl_tool *tool,
-                                                   char **ret_output, struct atl_error *err);
+enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
+                                    struct atl_error *err);
 
 #endif

@@ -114,7 +114,7 @@ static char *find_members(struct worker_call *call, const struct worker_pool_rec
             worker_find_reach(call, all.items[i]) != WORKER_REACH_SILENT)
             add_word(call, &devices, atl_arena_format(call->arena, "/dev%s", strrchr(all.items[i], '/')));
     if (devices.count > 0) /* blkid fails if it finds nothing */
-        (void)!ask_zfs(call, atl_disk_find_zfs_members(devices.items, call->arena), &members, NULL);
+        (void)ask_zfs(call, atl_disk_find_zfs_members(devices.items, call->arena), &members, NULL);
     return members;
 }
 
@@ -160,7 +160,7 @@ static void write_record(const struct worker_call *call, const char *pool,
         .sync = true,
         .sync_folder = true};
     (void)mkdir(record_path(call, ""), 0700);
-    (void)!atl_fs_replace(record_path(call, pool), text, strlen(text), &options, NULL);
+    (void)atl_fs_replace(record_path(call, pool), text, strlen(text), &options, NULL);
 }
 
 enum atl_code worker_zfs_remember_pool(struct worker_call *call, uint64_t guid, struct atl_error *err)
@@ -220,8 +220,8 @@ enum atl_code worker_zfs_import_pool(struct worker_call *call, struct atl_error 
     const struct words options = list_search_options(call, &old);
     char *listing = NULL;
     if (options.count > 0) /* zpool may fail if it finds nothing */
-        (void)!ask_zfs(call, atl_zpool(join_words(call, search, options.items).items, call->arena), &listing,
-                       NULL);
+        (void)ask_zfs(call, atl_zpool(join_words(call, search, options.items).items, call->arena), &listing,
+                      NULL);
     ATL_TRY(worker_pool_choose(listing, name, &old, &record.guid, err));
     if (old.guid == 0) /* before the status of another storage sees the pool */
         write_record(call, name, &record);

@@ -23,7 +23,7 @@ char *backup_job_state_path(const char *id, struct atl_arena *arena);
 bool backup_job_forget_guest(Atoll__Backup__V1__JobEntry *job, uint32_t vmid, struct atl_arena *arena);
 
 /* Checks that the job can run, for example after an edit by hand. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code backup_job_check(const struct atl_section *section, struct atl_error *err);
+enum atl_code backup_job_check(const struct atl_section *section, struct atl_error *err);
 
 bool backup_job_is_enabled(const Atoll__Backup__V1__JobEntry *job);
 

@@ -45,8 +45,7 @@ bool backup_is_lone_claim(const struct backup_guests *guests, const char *volid)
 bool backup_selects_all(const Atoll__Backup__V1__VzdumpOptions *options);
 bool backup_selection_given(const Atoll__Backup__V1__VzdumpOptions *options);
 /* Errors: ATL_E_INVALID the options contradict each other. */
-ATL_MUST_CHECK enum atl_code backup_selection_check(const Atoll__Backup__V1__VzdumpOptions *options,
-                                                    struct atl_error *err);
+enum atl_code backup_selection_check(const Atoll__Backup__V1__VzdumpOptions *options, struct atl_error *err);
 
 /* Returns the selected guests of all nodes, by id. The list includes named guests that do not exist. */
 struct backup_guests backup_select(const struct backup_guests *all,

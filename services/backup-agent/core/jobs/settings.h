@@ -33,8 +33,7 @@ Atoll__Backup__V1__VzdumpSettings *backup_settings_complete(const Atoll__Backup_
                                                             struct atl_arena *arena);
 
 /* Checks the rules between the options of one request or job. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code backup_settings_check(const Atoll__Backup__V1__VzdumpSettings *settings,
-                                                   struct atl_error *err);
+enum atl_code backup_settings_check(const Atoll__Backup__V1__VzdumpSettings *settings, struct atl_error *err);
 
 /* Returns prune-backups as text, or NULL. */
 char *backup_settings_retention(const Atoll__Backup__V1__VzdumpSettings *settings, struct atl_arena *arena);
@@ -44,7 +43,7 @@ Atoll__Backup__V1__GuestBackup *backup_settings_request(const Atoll__Backup__V1_
                                                         uint32_t cores, struct atl_arena *arena);
 
 /* Expands a notes template. Errors: ATL_E_INVALID it has a variable that is not among the `count` given. */
-ATL_MUST_CHECK enum atl_code backup_notes_expand(const char *template, const struct atl_param *variables,
-                                                 size_t count, struct atl_buf *out, struct atl_error *err);
+enum atl_code backup_notes_expand(const char *template, const struct atl_param *variables, size_t count,
+                                  struct atl_buf *out, struct atl_error *err);
 
 #endif

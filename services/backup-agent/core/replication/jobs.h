@@ -25,22 +25,21 @@ struct backup_replication_config {
 bool backup_replication_parse_id(const char *id, uint32_t *ret_vmid, uint32_t *ret_number);
 
 /* Errors: ATL_E_STATE the file is not text. */
-ATL_MUST_CHECK enum atl_code backup_replication_read(const char *text, size_t size, struct atl_arena *arena,
-                                                     struct backup_replication_config *ret_config,
-                                                     struct atl_error *err);
+enum atl_code backup_replication_read(const char *text, size_t size, struct atl_arena *arena,
+                                      struct backup_replication_config *ret_config, struct atl_error *err);
 /* Returns NULL if there is no such job. */
 struct backup_replication_job *backup_replication_find(const struct backup_replication_config *config,
                                                        const char *id);
 
 /* guest_node: where the guest is. Errors: ATL_E_EXISTS; ATL_E_INVALID, with the parameter. */
-ATL_MUST_CHECK enum atl_code backup_replication_add(struct backup_replication_config *config,
-                                                    const Atoll__Replication__V1__CreateJobRequest *params,
-                                                    const char *guest_node, struct atl_error *err);
+enum atl_code backup_replication_add(struct backup_replication_config *config,
+                                     const Atoll__Replication__V1__CreateJobRequest *params,
+                                     const char *guest_node, struct atl_error *err);
 /* Errors: ATL_E_CONFLICT another digest; ATL_E_INVALID, with the parameter. */
-ATL_MUST_CHECK enum atl_code backup_replication_change(struct backup_replication_config *config,
-                                                       struct backup_replication_job *job,
-                                                       const Atoll__Replication__V1__UpdateJobRequest *params,
-                                                       struct atl_error *err);
+enum atl_code backup_replication_change(struct backup_replication_config *config,
+                                        struct backup_replication_job *job,
+                                        const Atoll__Replication__V1__UpdateJobRequest *params,
+                                        struct atl_error *err);
 void backup_replication_remove(struct backup_replication_config *config,
                                const struct backup_replication_job *job);
 

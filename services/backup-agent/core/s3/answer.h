@@ -26,15 +26,14 @@ struct backup_s3_page {
 };
 
 /* Reads a page of ListObjectVersions or of ListObjectsV2. `top` may be NULL. Errors: IO. */
-ATL_MUST_CHECK enum atl_code backup_s3_read_page(const struct atl_xml *top, bool has_versions,
-                                                 struct atl_arena *arena, struct backup_s3_page *ret_page,
-                                                 struct atl_error *err);
+enum atl_code backup_s3_read_page(const struct atl_xml *top, bool has_versions, struct atl_arena *arena,
+                                  struct backup_s3_page *ret_page, struct atl_error *err);
 
 /* Returns an id or a tag without its quotes and with percent escapes. NULL and "" give BACKUP_S3_NONE. */
 const char *backup_s3_word(const char *text, struct atl_arena *arena);
 
 /* Reads a time such as 2026-01-31T11:00:00.250Z, and drops the fraction. */
-ATL_MUST_CHECK bool backup_s3_read_time(const char *text, int64_t *ret_time);
+[[nodiscard]] bool backup_s3_read_time(const char *text, int64_t *ret_time);
 
 /*
  * Turns an answer that is no success into an error. `top` may be NULL. Returns LIMIT slow down; UNAVAILABLE

@@ -9,11 +9,10 @@
 Atoll__Datastore__V1__Account *backup_s3_find_account(const Atoll__Datastore__V1__StoresFile *file,
                                                       const char *id);
 /* Errors: ABSENT, for the parameter `field`. */
-ATL_MUST_CHECK enum atl_code backup_s3_need_account(const Atoll__Datastore__V1__StoresFile *file,
-                                                    const char *id, const char *field, struct atl_error *err);
+enum atl_code backup_s3_need_account(const Atoll__Datastore__V1__StoresFile *file, const char *id,
+                                     const char *field, struct atl_error *err);
 /* The endpoint has settings. Errors: INVALID. */
-ATL_MUST_CHECK enum atl_code backup_s3_check_endpoint(const Atoll__Datastore__V1__Endpoint *endpoint,
-                                                      struct atl_error *err);
+enum atl_code backup_s3_check_endpoint(const Atoll__Datastore__V1__Endpoint *endpoint, struct atl_error *err);
 
 bool backup_is_in_bucket(const Atoll__Datastore__V1__Store *store);
 bool backup_is_read_only(const Atoll__Datastore__V1__Store *store);
@@ -22,17 +21,16 @@ const char *backup_s3_prefix(const Atoll__Datastore__V1__Store *store);
 int64_t backup_s3_point_in_time(const Atoll__Datastore__V1__Store *store);
 
 /* Checks that the settings of any store fit its location. Errors: INVALID; ABSENT the endpoint. */
-ATL_MUST_CHECK enum atl_code backup_s3_check_store(const Atoll__Datastore__V1__StoresFile *file,
-                                                   const Atoll__Datastore__V1__Store *store,
-                                                   struct atl_error *err);
+enum atl_code backup_s3_check_store(const Atoll__Datastore__V1__StoresFile *file,
+                                    const Atoll__Datastore__V1__Store *store, struct atl_error *err);
 /* Checks that the job, and the target of its sync, fit their stores. Errors: INVALID. */
-ATL_MUST_CHECK enum atl_code backup_s3_check_job(const Atoll__Datastore__V1__StoresFile *file,
-                                                 const Atoll__Datastore__V1__Job *job, struct atl_error *err);
+enum atl_code backup_s3_check_job(const Atoll__Datastore__V1__StoresFile *file,
+                                  const Atoll__Datastore__V1__Job *job, struct atl_error *err);
 /* Errors of both: STATE a store names the endpoint, or a sync job the store. */
-ATL_MUST_CHECK enum atl_code backup_s3_check_unused_endpoint(const Atoll__Datastore__V1__StoresFile *file,
-                                                             const char *id, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_s3_check_unused_store(const Atoll__Datastore__V1__StoresFile *file,
-                                                          const char *store, struct atl_error *err);
+enum atl_code backup_s3_check_unused_endpoint(const Atoll__Datastore__V1__StoresFile *file, const char *id,
+                                              struct atl_error *err);
+enum atl_code backup_s3_check_unused_store(const Atoll__Datastore__V1__StoresFile *file, const char *store,
+                                           struct atl_error *err);
 
 /* The lock that an object needs for one backup. Both are 0 without Object Lock. */
 struct backup_s3_lock {
@@ -43,9 +41,8 @@ struct backup_s3_lock {
 
 /* Returns the lock of the backup's chunks. Errors: INVALID the date is in the future, which nobody could
  * undo. */
-ATL_MUST_CHECK enum atl_code backup_s3_plan_lock(const Atoll__Datastore__V1__Store *store,
-                                                 int64_t backup_time, int64_t now,
-                                                 struct backup_s3_lock *ret_lock, struct atl_error *err);
+enum atl_code backup_s3_plan_lock(const Atoll__Datastore__V1__Store *store, int64_t backup_time, int64_t now,
+                                  struct backup_s3_lock *ret_lock, struct atl_error *err);
 /* Returns the date to which the lock of the object must be extended, or 0. */
 int64_t backup_s3_extension_date(const struct backup_s3_object *object, struct backup_s3_lock lock,
                                  int64_t now);

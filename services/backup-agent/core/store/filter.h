@@ -8,7 +8,7 @@
  * A group ("vm/100") passes if it matches no exclude rule, and an include rule if there is one. `filter` may
  * be NULL. Errors: INVALID, for group-filter, whatever the group is.
  */
-ATL_MUST_CHECK enum atl_code backup_filter_apply(const char *filter, const char *group, bool *ret_passes,
-                                                 struct atl_error *err);
+enum atl_code backup_filter_apply(const char *filter, const char *group, bool *ret_passes,
+                                  struct atl_error *err);
 
 #endif

@@ -153,7 +153,7 @@ enum atl_code backup_request_read_params(struct backup_request *request, const s
 static void record_fault(struct backup_request *request, const char *name, const char *why)
 {
     if (request->fault.code == ATL_OK)
-        atl_fail(&request->fault, ATL_E_INVALID, name, "parameter '%s' %s", name, why);
+        (void)atl_fail(&request->fault, ATL_E_INVALID, name, "parameter '%s' %s", name, why);
 }
 
 const char *backup_param_text(struct backup_request *request, const char *name, const char *fallback)

@@ -29,12 +29,11 @@ struct backup_request {
 void backup_request_done(struct backup_request *request);
 
 /* Copies the target and the credentials from a head. Errors: INVALID, UNIMPLEMENTED. */
-ATL_MUST_CHECK enum atl_code backup_request_read_head(struct backup_request *request,
-                                                      const struct atl_http_head *head,
-                                                      struct atl_error *err);
+enum atl_code backup_request_read_head(struct backup_request *request, const struct atl_http_head *head,
+                                       struct atl_error *err);
 /* Merges the query with a form or JSON body. `body` is NULL if it holds data. Errors: INVALID, LIMIT. */
-ATL_MUST_CHECK enum atl_code backup_request_read_params(struct backup_request *request,
-                                                        const struct atl_buf *body, struct atl_error *err);
+enum atl_code backup_request_read_params(struct backup_request *request, const struct atl_buf *body,
+                                         struct atl_error *err);
 
 /*
  * These functions return the fallback for a missing or invalid parameter. They record a fault for an invalid
@@ -50,7 +49,7 @@ const char *backup_param_namespace(struct backup_request *request, const char *n
 unsigned int backup_param_depth(struct backup_request *request); /* max-depth; all levels if missing */
 /* Joins the values of a list with blanks. Returns NULL if it is missing. */
 const char *backup_param_words(struct backup_request *request, const char *name);
-ATL_MUST_CHECK enum atl_code backup_params_check(const struct backup_request *request, struct atl_error *err);
+enum atl_code backup_params_check(const struct backup_request *request, struct atl_error *err);
 
 int backup_status_of(enum atl_code code);
 

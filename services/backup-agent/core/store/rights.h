@@ -16,10 +16,9 @@ enum backup_right {
  * Checks that the account of an assertion is still valid and has the same password or secret. The assertion
  * itself may have expired. Errors: UNAUTHENTICATED.
  */
-ATL_MUST_CHECK enum atl_code backup_rights_identify(const struct atl_acl *acl,
-                                                    const struct atl_assertion *claims, int64_t now,
-                                                    struct atl_arena *arena, struct atl_subject *ret_subject,
-                                                    struct atl_error *err);
+enum atl_code backup_rights_identify(const struct atl_acl *acl, const struct atl_assertion *claims,
+                                     int64_t now, struct atl_arena *arena, struct atl_subject *ret_subject,
+                                     struct atl_error *err);
 /* True if a later admission still has the rights to read and write that `admitted` has on the namespace. */
 bool backup_rights_remain(const Atoll__Datastore__V1__AdmittedStore *admitted, const char *ns,
                           const Atoll__Datastore__V1__Admission *later);

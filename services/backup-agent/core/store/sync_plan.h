@@ -28,9 +28,9 @@ struct backup_sync_list {
 };
 
 /* Sorts both lists by group, oldest first, and sets the actions. Errors: INVALID the group filter. */
-ATL_MUST_CHECK enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSettings *settings,
-                                              struct backup_sync_list source, struct backup_sync_list target,
-                                              struct atl_error *err);
+enum atl_code backup_sync_plan(const Atoll__Datastore__V1__SyncSettings *settings,
+                               struct backup_sync_list source, struct backup_sync_list target,
+                               struct atl_error *err);
 
 /* True if a job to a bucket must refuse to send this snapshot of its source. */
 bool backup_sync_exposes(const Atoll__Datastore__V1__SyncSettings *settings,

@@ -30,26 +30,22 @@ void backup_upload_done(struct backup_upload *upload);
 void backup_upload_know_index(struct backup_upload *upload, const struct atl_pbs_index *index);
 
 /* POST /fixed_index and /dynamic_index. Takes `previous`, the index for reuse-csum; it may be NULL. */
-ATL_MUST_CHECK enum atl_code backup_upload_open(struct backup_upload *upload, struct backup_request *request,
-                                                bool fixed, struct atl_pbs_index *previous,
-                                                unsigned int *ret_wid, struct atl_error *err);
+enum atl_code backup_upload_open(struct backup_upload *upload, struct backup_request *request, bool fixed,
+                                 struct atl_pbs_index *previous, unsigned int *ret_wid,
+                                 struct atl_error *err);
 /* Checks the parameter wid. */
-ATL_MUST_CHECK enum atl_code backup_upload_find(struct backup_upload *upload, struct backup_request *request,
-                                                bool fixed, size_t *ret_slot, struct atl_error *err);
+enum atl_code backup_upload_find(struct backup_upload *upload, struct backup_request *request, bool fixed,
+                                 size_t *ret_slot, struct atl_error *err);
 /* PUT /fixed_index and /dynamic_index. */
-ATL_MUST_CHECK enum atl_code backup_upload_append(struct backup_upload *upload,
-                                                  struct backup_request *request, bool fixed,
-                                                  struct atl_error *err);
+enum atl_code backup_upload_append(struct backup_upload *upload, struct backup_request *request, bool fixed,
+                                   struct atl_error *err);
 /* POST /fixed_close and /dynamic_close. The caller stores and releases ret_closed->index. */
-ATL_MUST_CHECK enum atl_code backup_upload_close(struct backup_upload *upload, struct backup_request *request,
-                                                 bool fixed, struct backup_open_index *ret_closed,
-                                                 struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_upload_add_blob(struct backup_upload *upload, const char *name,
-                                                    const struct atl_buf *blob, struct atl_error *err);
+enum atl_code backup_upload_close(struct backup_upload *upload, struct backup_request *request, bool fixed,
+                                  struct backup_open_index *ret_closed, struct atl_error *err);
+enum atl_code backup_upload_add_blob(struct backup_upload *upload, const char *name,
+                                     const struct atl_buf *blob, struct atl_error *err);
 /* POST /finish: the manifest must name this snapshot, and only files of this session. */
-ATL_MUST_CHECK enum atl_code backup_upload_check(const struct backup_upload *upload,
-                                                 const struct atl_pbs_manifest *manifest,
-                                                 const struct atl_pbs_snapshot *snapshot,
-                                                 struct atl_error *err);
+enum atl_code backup_upload_check(const struct backup_upload *upload, const struct atl_pbs_manifest *manifest,
+                                  const struct atl_pbs_snapshot *snapshot, struct atl_error *err);
 
 #endif

@@ -49,16 +49,15 @@ struct backup_browse {
     struct backup_browse_tar_index *tar_index;
 };
 
-ATL_MUST_CHECK enum atl_code backup_browse_open(struct backup_browse *browse, struct atl_error *err);
+enum atl_code backup_browse_open(struct backup_browse *browse, struct atl_error *err);
 /* Replaces backup_browse_open() for a caller that has set `reader`. */
 void backup_browse_read_parts(struct backup_browse *browse);
 bool backup_browse_is_tar(const struct backup_browse *browse);
 /* Finds the part that the first component of the path names. Returns NULL if there is none. */
 struct backup_browse_part *backup_browse_find(struct backup_browse *browse, const char *path);
 /* Thread-safe. Connects again after backup_browse_release(). */
-ATL_MUST_CHECK enum atl_code backup_browse_read(struct backup_browse *browse, struct backup_browse_part *part,
-                                                uint64_t offset, void *bytes, size_t size,
-                                                struct atl_error *err);
+enum atl_code backup_browse_read(struct backup_browse *browse, struct backup_browse_part *part,
+                                 uint64_t offset, void *bytes, size_t size, struct atl_error *err);
 /* Ends the session with the server, so that the snapshot can be pruned. */
 void backup_browse_release(struct backup_browse *browse);
 
@@ -83,9 +82,8 @@ struct backup_browse_tree {
 extern const struct backup_browse_tree backup_browse_pxar_tree, backup_browse_tar_tree, backup_browse_vm_tree;
 
 /* Sends the selected entries of a tar stream; all of them if `count` is 0. */
-ATL_MUST_CHECK enum atl_code backup_browse_tar_walk(int fd, const char *const *paths, size_t count,
-                                                    const struct backup_browse_sink *sink,
-                                                    struct atl_error *err);
+enum atl_code backup_browse_tar_walk(int fd, const char *const *paths, size_t count,
+                                     const struct backup_browse_sink *sink, struct atl_error *err);
 
 /* --- vm.c: the VM that mounts the disks --- */
 
@@ -94,7 +92,7 @@ struct backup_browse_vm {
     int log;  /* the messages of QEMU and of the guest's kernel */
 };
 /* Starts the VM, which ends with this program. Errors: STATE the host has no kernel for it; IO. */
-ATL_MUST_CHECK enum atl_code backup_browse_vm_start(struct backup_browse *browse, struct atl_error *err);
+enum atl_code backup_browse_vm_start(struct backup_browse *browse, struct atl_error *err);
 /* Opens the kernel and its modules, or leaves -1. */
 void backup_browse_kernel_open(const char *state_dir, struct backup_browse_files *files);
 
@@ -109,8 +107,7 @@ struct backup_browse_download {
     enum atl_code (*write)(void *user, const void *bytes, size_t size, struct atl_error *err);
     void *user;
 };
-ATL_MUST_CHECK enum atl_code backup_browse_download(struct backup_browse *browse,
-                                                    const struct backup_browse_download *download,
-                                                    struct atl_error *err);
+enum atl_code backup_browse_download(struct backup_browse *browse,
+                                     const struct backup_browse_download *download, struct atl_error *err);
 
 #endif

@@ -8,8 +8,8 @@
 #include "pure/base/buf.h"
 
 /* Turns the parameter `filepath` into the form of atl_pxar_entry.path. Errors: INVALID. */
-ATL_MUST_CHECK enum atl_code backup_browse_path_decode(const char *filepath, struct atl_arena *arena,
-                                                       const char **ret_path, struct atl_error *err);
+enum atl_code backup_browse_path_decode(const char *filepath, struct atl_arena *arena, const char **ret_path,
+                                        struct atl_error *err);
 /* Returns the part of `path` below `folder`: "" for the folder itself, NULL for a path outside it. */
 const char *backup_browse_path_below(const char *path, const char *folder);
 char *backup_browse_base64(const char *text, struct atl_arena *arena);
@@ -25,13 +25,11 @@ struct backup_browse_listing {
 };
 
 /* With `entry` NULL, adds a row of the type "v". Errors: LIMIT the reply would be too large. */
-ATL_MUST_CHECK enum atl_code backup_browse_listing_add(struct backup_browse_listing *listing,
-                                                       const char *name, const struct atl_pxar_entry *entry,
-                                                       struct atl_error *err);
+enum atl_code backup_browse_listing_add(struct backup_browse_listing *listing, const char *name,
+                                        const struct atl_pxar_entry *entry, struct atl_error *err);
 /* Adds the records "MODE SIZE MTIME ./NAME/\n" of the restore VM. Errors: INVALID, LIMIT. */
-ATL_MUST_CHECK enum atl_code backup_browse_listing_parse(struct backup_browse_listing *listing,
-                                                         const char *text, bool is_virtual,
-                                                         struct atl_error *err);
+enum atl_code backup_browse_listing_parse(struct backup_browse_listing *listing, const char *text,
+                                          bool is_virtual, struct atl_error *err);
 /* Puts folders first, and sorts by name. */
 void backup_browse_listing_sort(struct backup_browse_listing *listing);
 

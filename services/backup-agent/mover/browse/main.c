@@ -193,8 +193,8 @@ static enum atl_code serve_request(const Atoll__Backup__V1__BrowseRequest *reque
         code = err->code;
         browse.is_spent = true;
     } else if (code == ATL_E_ABSENT) {
-        atl_fail(err, code, NULL, "the backup has no %s '/%s'",
-                 request->download ? "file or folder" : "folder", backup_browse_readable(path, arena));
+        (void)atl_fail(err, code, NULL, "the backup has no %s '/%s'",
+                       request->download ? "file or folder" : "folder", backup_browse_readable(path, arena));
     }
     pthread_mutex_unlock(&browse.lock);
     return code;

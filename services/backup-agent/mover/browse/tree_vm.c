@@ -122,7 +122,7 @@ static enum atl_code list_folder(struct backup_browse *browse, struct backup_bro
 static void *forward_answer(void *user)
 {
     struct exchange *exchange = user;
-    read_answer(exchange, &exchange->error);
+    (void)read_answer(exchange, &exchange->error);
     shutdown(exchange->output, SHUT_WR);
     return NULL;
 }

@@ -28,24 +28,24 @@ enum atl_code backup_files_compress(const Atoll__Backup__V1__FilesJob *job, int 
                                     struct atl_error *err);
 enum atl_code backup_files_decompress(int archive_fd, int stream_fd, struct atl_error *err);
 /* A buffer's data stays NULL if the backup lacks the file. */
-ATL_MUST_CHECK enum atl_code backup_files_describe_archive(int archive_fd, struct atl_buf *config,
-                                                           struct atl_buf *firewall, struct atl_error *err);
+enum atl_code backup_files_describe_archive(int archive_fd, struct atl_buf *config, struct atl_buf *firewall,
+                                            struct atl_error *err);
 
 /* --- store_read.c and store_write.c: snapshots of a backup server --- */
 
-ATL_MUST_CHECK enum atl_code backup_files_describe_snapshot(const struct atl_pbs_place *place,
-                                                            struct atl_buf *config, struct atl_buf *firewall,
-                                                            bool *ret_is_split, struct atl_error *err);
+enum atl_code backup_files_describe_snapshot(const struct atl_pbs_place *place, struct atl_buf *config,
+                                             struct atl_buf *firewall, bool *ret_is_split,
+                                             struct atl_error *err);
 /* is_live: sends references, and then answers requests until the stream ends. */
-ATL_MUST_CHECK enum atl_code backup_files_read_snapshot(const struct atl_pbs_place *place, bool is_live,
-                                                        int stream_fd, struct atl_error *err);
+enum atl_code backup_files_read_snapshot(const struct atl_pbs_place *place, bool is_live, int stream_fd,
+                                         struct atl_error *err);
 /* For a restore in place of a split archive; see backup/file_stream.h. */
-ATL_MUST_CHECK enum atl_code backup_files_send_differences(const struct atl_pbs_place *place, int stream_fd,
-                                                           struct atl_error *err);
+enum atl_code backup_files_send_differences(const struct atl_pbs_place *place, int stream_fd,
+                                            struct atl_error *err);
 /* Sets *has_reused if the snapshot relies on the previous one, also on failure. */
-ATL_MUST_CHECK enum atl_code backup_files_write_snapshot(const Atoll__Backup__V1__FilesJob *job,
-                                                         const struct atl_pbs_place *place, int stream_fd,
-                                                         bool *has_reused, struct atl_error *err);
+enum atl_code backup_files_write_snapshot(const Atoll__Backup__V1__FilesJob *job,
+                                          const struct atl_pbs_place *place, int stream_fd, bool *has_reused,
+                                          struct atl_error *err);
 
 /*
  * --- reuse.c: copies ranges of the previous payload stream ---
@@ -66,17 +66,15 @@ void backup_files_reuse_init(struct backup_files_reuse *reuse, const struct atl_
                              struct atl_pbs_backup *backup);
 void backup_files_reuse_done(struct backup_files_reuse *reuse);
 /* Sends the stamps and their end mark; see backup/file_stream.h. */
-ATL_MUST_CHECK enum atl_code backup_files_reuse_send(const struct backup_files_reuse *reuse, int stream_fd,
-                                                     struct atl_error *err);
+enum atl_code backup_files_reuse_send(const struct backup_files_reuse *reuse, int stream_fd,
+                                      struct atl_error *err);
 /* Appends a range to the stream. It may stay pending until _flush(). Errors: ATL_E_INVALID no such range. */
-ATL_MUST_CHECK enum atl_code backup_files_reuse_add(struct backup_files_reuse *reuse,
-                                                    struct atl_pbs_stream *stream, uint64_t offset,
-                                                    uint64_t size, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_files_reuse_flush(struct backup_files_reuse *reuse,
-                                                      struct atl_pbs_stream *stream, struct atl_error *err);
+enum atl_code backup_files_reuse_add(struct backup_files_reuse *reuse, struct atl_pbs_stream *stream,
+                                     uint64_t offset, uint64_t size, struct atl_error *err);
+enum atl_code backup_files_reuse_flush(struct backup_files_reuse *reuse, struct atl_pbs_stream *stream,
+                                       struct atl_error *err);
 
 /* Reads and checks all chunks of a snapshot that has separate streams for metadata and contents. */
-ATL_MUST_CHECK enum atl_code backup_files_check_snapshot(const struct atl_pbs_place *place,
-                                                         struct atl_error *err);
+enum atl_code backup_files_check_snapshot(const struct atl_pbs_place *place, struct atl_error *err);
 
 #endif

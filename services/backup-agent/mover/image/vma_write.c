@@ -23,7 +23,7 @@ static enum atl_code write_bytes(struct writer *writer, const void *bytes, size_
     if (atl_write_all(writer->stream.fd, bytes, size))
         return ATL_OK;
     (void)atl_fail(err, ATL_E_IO, NULL, "cannot write the archive: %s", strerror(errno));
-    (void)!backup_image_stream_close(&writer->stream, err); /* the compressor knows the cause */
+    (void)backup_image_stream_close(&writer->stream, err); /* the compressor knows the cause */
     return ATL_E_IO;
 }
 

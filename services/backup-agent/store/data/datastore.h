@@ -54,9 +54,8 @@ struct backup_scope {
 };
 
 /* Makes a store of an existing folder, and keeps what it holds. */
-ATL_MUST_CHECK enum atl_code backup_store_create(const char *path, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_store_init(struct backup_store *store, const char *path,
-                                               struct atl_error *err);
+enum atl_code backup_store_create(const char *path, struct atl_error *err);
+enum atl_code backup_store_init(struct backup_store *store, const char *path, struct atl_error *err);
 void backup_store_done(struct backup_store *store);
 #define BACKUP_STORE_AT_EXIT ATL_CLEANUP(backup_store_done)
 void backup_store_note_garbage(const struct backup_store *store);
@@ -69,8 +68,8 @@ Atoll__Datastore__V1__Store *backup_store_read_bucket_status(const struct backup
 struct backup_usage {
     uint64_t total_bytes, used_bytes, available_bytes;
 };
-ATL_MUST_CHECK enum atl_code backup_store_usage(const struct backup_store *store,
-                                                struct backup_usage *ret_usage, struct atl_error *err);
+enum atl_code backup_store_usage(const struct backup_store *store, struct backup_usage *ret_usage,
+                                 struct atl_error *err);
 
 /* Paths relative to the store. The caller frees them. `file` may be NULL. */
 char *backup_namespace_path(const char *ns);
@@ -79,29 +78,27 @@ char *backup_snapshot_path(const struct backup_ref *ref, const char *file);
 
 /* --- namespaces --- */
 
-ATL_MUST_CHECK enum atl_code backup_namespace_need(const struct backup_store *store, const char *ns,
-                                                   struct atl_error *err);
+enum atl_code backup_namespace_need(const struct backup_store *store, const char *ns, struct atl_error *err);
 /* Lists scope->ns and the namespaces below it, parents first. */
-ATL_MUST_CHECK enum atl_code backup_namespace_list(const struct backup_store *store,
-                                                   const struct backup_scope *scope, struct atl_arena *arena,
-                                                   struct atl_list *ret_names, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_namespace_create(const struct backup_store *store, const char *ns,
-                                                     struct atl_error *err);
+enum atl_code backup_namespace_list(const struct backup_store *store, const struct backup_scope *scope,
+                                    struct atl_arena *arena, struct atl_list *ret_names,
+                                    struct atl_error *err);
+enum atl_code backup_namespace_create(const struct backup_store *store, const char *ns,
+                                      struct atl_error *err);
 /* The namespace must be empty. */
-ATL_MUST_CHECK enum atl_code backup_namespace_remove(const struct backup_store *store, const char *ns,
-                                                     struct atl_error *err);
+enum atl_code backup_namespace_remove(const struct backup_store *store, const char *ns,
+                                      struct atl_error *err);
 
 /* --- groups --- */
 
-ATL_MUST_CHECK enum atl_code backup_group_list(const struct backup_store *store,
-                                               const struct backup_scope *scope, struct atl_arena *arena,
-                                               struct backup_refs *ret_groups, struct atl_error *err);
+enum atl_code backup_group_list(const struct backup_store *store, const struct backup_scope *scope,
+                                struct atl_arena *arena, struct backup_refs *ret_groups,
+                                struct atl_error *err);
 /* Returns the file "owner" or "notes" of a group; "" if there is none. */
 const char *backup_group_read(const struct backup_store *store, const struct backup_ref *group,
                               const char *file, struct atl_arena *arena);
-ATL_MUST_CHECK enum atl_code backup_group_write(const struct backup_store *store,
-                                                const struct backup_ref *group, const char *file,
-                                                const char *text, struct atl_error *err);
+enum atl_code backup_group_write(const struct backup_store *store, const struct backup_ref *group,
+                                 const char *file, const char *text, struct atl_error *err);
 /* Removes a group that has neither snapshots nor notes, unless a backup writes to it. */
 void backup_group_tidy(const struct backup_store *store, const struct backup_ref *group);
 
@@ -109,33 +106,28 @@ struct backup_removed {
     uint64_t groups, snapshots, protected_snapshots;
 };
 /* Removes the snapshots that are not protected, and the group if none is left. Adds to `removed`. */
-ATL_MUST_CHECK enum atl_code backup_group_remove(const struct backup_store *store,
-                                                 const struct backup_ref *group,
-                                                 struct backup_removed *removed, struct atl_error *err);
+enum atl_code backup_group_remove(const struct backup_store *store, const struct backup_ref *group,
+                                  struct backup_removed *removed, struct atl_error *err);
 
 /* --- snapshots --- */
 
 /* Newest first. Includes the unfinished snapshots that another server has left. */
-ATL_MUST_CHECK enum atl_code backup_snapshot_list(const struct backup_store *store,
-                                                  const struct backup_ref *group, struct atl_arena *arena,
-                                                  struct backup_refs *ret_snapshots, struct atl_error *err);
+enum atl_code backup_snapshot_list(const struct backup_store *store, const struct backup_ref *group,
+                                   struct atl_arena *arena, struct backup_refs *ret_snapshots,
+                                   struct atl_error *err);
 bool backup_snapshot_is_finished(const struct backup_store *store, const struct backup_ref *ref);
 bool backup_snapshot_is_protected(const struct backup_store *store, const struct backup_ref *ref);
 /* Keeps the snapshot from being removed until ret_fd is closed. */
-ATL_MUST_CHECK enum atl_code backup_snapshot_hold(const struct backup_store *store,
-                                                  const struct backup_ref *ref, int *ret_fd,
-                                                  struct atl_error *err);
+enum atl_code backup_snapshot_hold(const struct backup_store *store, const struct backup_ref *ref,
+                                   int *ret_fd, struct atl_error *err);
 /* Checks the name. Replaces the content of `bytes`. */
-ATL_MUST_CHECK enum atl_code backup_snapshot_read(const struct backup_store *store,
-                                                  const struct backup_ref *ref, const char *name,
-                                                  struct atl_buf *bytes, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_snapshot_read_manifest(const struct backup_store *store,
-                                                           const struct backup_ref *ref,
-                                                           struct atl_pbs_manifest *ret_manifest,
-                                                           struct atl_error *err);
+enum atl_code backup_snapshot_read(const struct backup_store *store, const struct backup_ref *ref,
+                                   const char *name, struct atl_buf *bytes, struct atl_error *err);
+enum atl_code backup_snapshot_read_manifest(const struct backup_store *store, const struct backup_ref *ref,
+                                            struct atl_pbs_manifest *ret_manifest, struct atl_error *err);
 /* Checks the bytes of a file against the manifest's entry. Fills ret_index if the file is an index. */
-ATL_MUST_CHECK enum atl_code backup_file_check(const struct atl_pbs_file *file, const struct atl_buf *bytes,
-                                               struct atl_pbs_index *ret_index, struct atl_error *err);
+enum atl_code backup_file_check(const struct atl_pbs_file *file, const struct atl_buf *bytes,
+                                struct atl_pbs_index *ret_index, struct atl_error *err);
 
 /* The members that are not NULL or false apply. */
 struct backup_snapshot_edit {
@@ -145,12 +137,10 @@ struct backup_snapshot_edit {
     bool protect, unprotect;
     bool unverify; /* removes the verification state */
 };
-ATL_MUST_CHECK enum atl_code backup_snapshot_edit(const struct backup_store *store,
-                                                  const struct backup_ref *ref,
-                                                  const struct backup_snapshot_edit *edit,
-                                                  struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_snapshot_remove(const struct backup_store *store,
-                                                    const struct backup_ref *ref, struct atl_error *err);
+enum atl_code backup_snapshot_edit(const struct backup_store *store, const struct backup_ref *ref,
+                                   const struct backup_snapshot_edit *edit, struct atl_error *err);
+enum atl_code backup_snapshot_remove(const struct backup_store *store, const struct backup_ref *ref,
+                                     struct atl_error *err);
 
 /* Fills ret_name with a name that no other session or trash folder has. */
 constexpr int BACKUP_UNIQUE_NAME_SIZE = ATL_PBS_DIGEST_TEXT_SIZE;

@@ -298,7 +298,7 @@ static enum atl_code keep_failure(struct backup_writer *writer, enum atl_code co
                                   const struct atl_error *why, struct atl_error *err)
 {
     if (code != ATL_OK && writer->failure.code == ATL_OK)
-        atl_fail_as(&writer->failure, ATL_E_IO, NULL, why->text, why->coding);
+        (void)atl_fail_as(&writer->failure, ATL_E_IO, NULL, why->text, why->coding);
     if (writer->failure.code != ATL_OK && err != NULL)
         *err = writer->failure;
     return writer->failure.code;
@@ -368,7 +368,7 @@ static enum stored find_stored(const struct backup_store *store, struct backup_c
 static enum atl_code refuse_forgery(struct backup_writer *writer, struct atl_error *err)
 {
     struct atl_error why = {0};
-    atl_fail(&why, ATL_E_INVALID, "digest", "an encrypted chunk has the digest of a plain chunk");
+    (void)atl_fail(&why, ATL_E_INVALID, "digest", "an encrypted chunk has the digest of a plain chunk");
     pthread_mutex_lock(&writer->mutex);
     (void)keep_failure(writer, why.code, &why, NULL);
     pthread_mutex_unlock(&writer->mutex);

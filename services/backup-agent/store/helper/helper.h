@@ -8,17 +8,16 @@
 
 atl_task_fn backup_run_task;
 
-ATL_MUST_CHECK enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Job *job,
-                                                struct atl_arena *arena, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__Job *job,
-                                                 struct atl_arena *arena, struct atl_error *err);
+enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Job *job,
+                                 struct atl_arena *arena, struct atl_error *err);
+enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__Job *job,
+                                  struct atl_arena *arena, struct atl_error *err);
 
 /* Both write a packed answer to standard output: ListReply with one entry for each path, or SnapshotsReply.
  */
-ATL_MUST_CHECK enum atl_code backup_print_usage(char *const *paths, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err);
+enum atl_code backup_print_usage(char *const *paths, struct atl_error *err);
+enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err);
 /* Writes the packed answer of backup_s3_answer_query(). */
-ATL_MUST_CHECK enum atl_code backup_print_provider(const struct backup_s3_query *query,
-                                                   struct atl_error *err);
+enum atl_code backup_print_provider(const struct backup_s3_query *query, struct atl_error *err);
 
 #endif

@@ -34,38 +34,34 @@ struct backup_s3_objects {
 /* --- driver.c --- */
 
 /* Reads the agent's file, which has the secrets. */
-ATL_MUST_CHECK enum atl_code backup_s3_read_config(const char *state_dir, struct atl_arena *arena,
-                                                   Atoll__Datastore__V1__StoresFile **ret_file,
-                                                   struct atl_error *err);
+enum atl_code backup_s3_read_config(const char *state_dir, struct atl_arena *arena,
+                                    Atoll__Datastore__V1__StoresFile **ret_file, struct atl_error *err);
 /* Sets the account, the bucket, the prefix and the mode. */
-ATL_MUST_CHECK enum atl_code backup_s3_fill_options(const Atoll__Datastore__V1__StoresFile *file,
-                                                    const Atoll__Datastore__V1__Store *config,
-                                                    struct backup_s3_options *options, struct atl_error *err);
+enum atl_code backup_s3_fill_options(const Atoll__Datastore__V1__StoresFile *file,
+                                     const Atoll__Datastore__V1__Store *config,
+                                     struct backup_s3_options *options, struct atl_error *err);
 /* Makes bucket->store read its chunks from the bucket. */
 void backup_bucket_attach_driver(struct backup_bucket *bucket);
 
 /* --- probe.c --- */
 
 /* Checks that the provider does all that the store needs. */
-ATL_MUST_CHECK enum atl_code backup_bucket_probe(struct backup_bucket *bucket, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_bucket_claim(struct backup_bucket *bucket, bool takes_over,
-                                                 struct atl_error *err);
+enum atl_code backup_bucket_probe(struct backup_bucket *bucket, struct atl_error *err);
+enum atl_code backup_bucket_claim(struct backup_bucket *bucket, bool takes_over, struct atl_error *err);
 /* Errors: CONFLICT the owner object is missing, or names another store. */
-ATL_MUST_CHECK enum atl_code backup_bucket_check_owner(struct backup_bucket *bucket, struct atl_error *err);
+enum atl_code backup_bucket_check_owner(struct backup_bucket *bucket, struct atl_error *err);
 
 /* --- mirror.c --- */
 
 /* Lists the bucket, fetches the new snapshots, and marks those as failed that it no longer holds intact. */
-ATL_MUST_CHECK enum atl_code backup_bucket_refresh(struct backup_bucket *bucket, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_bucket_save_ledger(const struct backup_bucket *bucket,
-                                                       struct atl_error *err);
+enum atl_code backup_bucket_refresh(struct backup_bucket *bucket, struct atl_error *err);
+enum atl_code backup_bucket_save_ledger(const struct backup_bucket *bucket, struct atl_error *err);
 /* Returns the entry of a snapshot's file, or NULL. */
 struct backup_s3_object *backup_bucket_find_file(const struct backup_bucket *bucket,
                                                  const struct backup_ref *ref, const char *name);
 /* Lists all snapshots of the folder. */
-ATL_MUST_CHECK enum atl_code backup_bucket_list_snapshots(const struct backup_bucket *bucket,
-                                                          struct atl_arena *arena, struct backup_refs *refs,
-                                                          struct atl_error *err);
+enum atl_code backup_bucket_list_snapshots(const struct backup_bucket *bucket, struct atl_arena *arena,
+                                           struct backup_refs *refs, struct atl_error *err);
 
 /* A snapshot in a folder. */
 struct backup_original {
@@ -74,19 +70,16 @@ struct backup_original {
 };
 /* Puts a snapshot into the folder, from its original or, for NULL, from the bucket. Errors: INVALID or ABSENT
  * damage. */
-ATL_MUST_CHECK enum atl_code backup_bucket_mirror(const struct backup_bucket *bucket,
-                                                  const struct backup_ref *ref,
-                                                  const struct backup_original *original,
-                                                  struct atl_error *err);
+enum atl_code backup_bucket_mirror(const struct backup_bucket *bucket, const struct backup_ref *ref,
+                                   const struct backup_original *original, struct atl_error *err);
 /* Checks a snapshot's files in the bucket, and its chunks in the ledger. Fits backup_work.check_snapshot. */
 backup_snapshot_fn backup_bucket_check_snapshot;
 
 /* Calls fn for each file that the manifest lists, after its check. A blob has an empty index. */
 typedef enum atl_code backup_file_fn(void *user, const char *name, const struct atl_pbs_index *index,
                                      struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_visit_files(const struct backup_store *store,
-                                                const struct backup_ref *ref, backup_file_fn *fn, void *user,
-                                                struct atl_error *err);
+enum atl_code backup_visit_files(const struct backup_store *store, const struct backup_ref *ref,
+                                 backup_file_fn *fn, void *user, struct atl_error *err);
 
 /* --- upload.c --- */
 
@@ -96,9 +89,8 @@ struct backup_bucket_copy {
     double start, end;                      /* the range of the progress */
 };
 /* Makes the bucket hold and lock all that a snapshot needs. */
-ATL_MUST_CHECK enum atl_code backup_bucket_upload(struct backup_bucket *bucket,
-                                                  const struct backup_bucket_copy *copy,
-                                                  struct atl_error *err);
+enum atl_code backup_bucket_upload(struct backup_bucket *bucket, const struct backup_bucket_copy *copy,
+                                   struct atl_error *err);
 
 /* --- remove.c and sync.c --- */
 
@@ -106,8 +98,8 @@ ATL_MUST_CHECK enum atl_code backup_bucket_upload(struct backup_bucket *bucket,
 backup_snapshot_fn backup_bucket_remove_snapshot;
 /* Fails if the ledger knows a lock. Fits backup_work.check_removal. */
 backup_snapshot_fn backup_bucket_check_removal;
-ATL_MUST_CHECK enum atl_code backup_bucket_collect(struct backup_bucket *bucket, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_bucket_sync(struct backup_bucket *bucket,
-                                                const Atoll__Datastore__V1__Job *job, struct atl_error *err);
+enum atl_code backup_bucket_collect(struct backup_bucket *bucket, struct atl_error *err);
+enum atl_code backup_bucket_sync(struct backup_bucket *bucket, const Atoll__Datastore__V1__Job *job,
+                                 struct atl_error *err);
 
 #endif

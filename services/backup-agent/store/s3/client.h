@@ -41,8 +41,8 @@ const struct backup_s3_counters *backup_s3_counters(const struct backup_s3 *s3);
 unsigned int backup_s3_width(const struct backup_s3 *s3);
 
 /* Replaces the content of `bytes`. Also fails with INVALID: the object is larger than `max_bytes`. */
-ATL_MUST_CHECK enum atl_code backup_s3_get(struct backup_s3 *s3, const char *key, const char *id,
-                                           size_t max_bytes, struct atl_buf *bytes, struct atl_error *err);
+enum atl_code backup_s3_get(struct backup_s3 *s3, const char *key, const char *id, size_t max_bytes,
+                            struct atl_buf *bytes, struct atl_error *err);
 
 struct backup_s3_put {
     const char *key;
@@ -51,26 +51,23 @@ struct backup_s3_put {
     int64_t locked_until;            /* 0: no lock */
     bool is_exclusive; /* fails with EXISTS if the key exists, unless the provider ignores the condition */
 };
-ATL_MUST_CHECK enum atl_code backup_s3_put(struct backup_s3 *s3, const struct backup_s3_put *put,
-                                           struct atl_arena *arena, struct backup_s3_version *ret_version,
-                                           struct atl_error *err);
+enum atl_code backup_s3_put(struct backup_s3 *s3, const struct backup_s3_put *put, struct atl_arena *arena,
+                            struct backup_s3_version *ret_version, struct atl_error *err);
 /* A missing version is no error. */
-ATL_MUST_CHECK enum atl_code backup_s3_delete(struct backup_s3 *s3, const char *key, const char *id,
-                                              struct atl_error *err);
+enum atl_code backup_s3_delete(struct backup_s3 *s3, const char *key, const char *id, struct atl_error *err);
 
-ATL_MUST_CHECK enum atl_code backup_s3_extend_lock(struct backup_s3 *s3, const char *key, const char *id,
-                                                   int64_t until, struct atl_error *err);
+enum atl_code backup_s3_extend_lock(struct backup_s3 *s3, const char *key, const char *id, int64_t until,
+                                    struct atl_error *err);
 /* Returns 0 for a version without a lock, or with a lock in a weaker mode than that of the options. */
-ATL_MUST_CHECK enum atl_code backup_s3_read_lock(struct backup_s3 *s3, const char *key, const char *id,
-                                                 int64_t *ret_until, struct atl_error *err);
+enum atl_code backup_s3_read_lock(struct backup_s3 *s3, const char *key, const char *id, int64_t *ret_until,
+                                  struct atl_error *err);
 
-ATL_MUST_CHECK enum atl_code backup_s3_has_versions(struct backup_s3 *s3, bool *ret_has_versions,
-                                                    struct atl_error *err);
+enum atl_code backup_s3_has_versions(struct backup_s3 *s3, bool *ret_has_versions, struct atl_error *err);
 /* Shows the ledger all objects in a folder of the prefix. */
-ATL_MUST_CHECK enum atl_code backup_s3_list(struct backup_s3 *s3, const char *folder, bool has_versions,
-                                            struct backup_s3_ledger *ledger, struct atl_error *err);
+enum atl_code backup_s3_list(struct backup_s3 *s3, const char *folder, bool has_versions,
+                             struct backup_s3_ledger *ledger, struct atl_error *err);
 /* The options have no bucket. */
-ATL_MUST_CHECK enum atl_code backup_s3_list_buckets(struct backup_s3 *s3, struct atl_arena *arena,
-                                                    struct atl_list *names, struct atl_error *err);
+enum atl_code backup_s3_list_buckets(struct backup_s3 *s3, struct atl_arena *arena, struct atl_list *names,
+                                     struct atl_error *err);
 
 #endif

@@ -255,8 +255,8 @@ static enum atl_code judge_copy(const struct backup_bucket *bucket, const struct
 static void drop_copy(const struct backup_bucket *bucket, const struct backup_ref *ref)
 {
     struct atl_error why = {0};
-    (void)!backup_snapshot_edit(&bucket->store, ref, &(const struct backup_snapshot_edit){.unprotect = true},
-                                NULL);
+    (void)backup_snapshot_edit(&bucket->store, ref, &(const struct backup_snapshot_edit){.unprotect = true},
+                               NULL);
     const enum atl_code code = backup_snapshot_remove(&bucket->store, ref, &why);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         backup_work_warn(&bucket->work, "%s", why.text);

@@ -61,7 +61,7 @@ enum atl_code backup_bucket_remove_snapshot(void *user, const struct backup_ref 
     ATL_TRY(backup_snapshot_remove(&bucket->store, ref, err));
     const enum atl_code code = manifest != NULL ? delete_object(bucket->s3, manifest, err) : ATL_OK;
     if (code == ATL_E_LIMIT || code == ATL_E_DENIED)
-        (void)!backup_bucket_mirror(bucket, ref, NULL, NULL);
+        (void)backup_bucket_mirror(bucket, ref, NULL, NULL);
     return code;
 }
 

@@ -30,6 +30,6 @@ const char *backup_call_seal(struct backup_call *call)
     if (call->is_binary)
         return "application/octet-stream";
     if (call->reply.length == 0)
-        backup_call_reply(call, NULL);
+        (void)backup_call_reply(call, NULL);
     return "application/json;charset=UTF-8";
 }

@@ -80,7 +80,7 @@ static void add_session_bytes(struct backup_exchange *exchange, const char *byte
     if (call->error.code != ATL_OK || backup_link_check_memory(exchange->link, &call->error) != ATL_OK)
         return;
     if (call->body.length + size > ATL_PBS_BLOB_MAX) {
-        atl_fail(&call->error, ATL_E_LIMIT, NULL, "the body is larger than a blob of 16 MiB");
+        (void)atl_fail(&call->error, ATL_E_LIMIT, NULL, "the body is larger than a blob of 16 MiB");
         return;
     }
 

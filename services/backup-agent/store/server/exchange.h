@@ -57,15 +57,15 @@ struct backup_exchange *backup_link_next(struct backup_link *link);
 /* Sends what the client can take. Returns false if it has left. */
 bool backup_link_flush(struct backup_link *link);
 /* Errors: ATL_E_LIMIT the open requests hold too much memory. */
-ATL_MUST_CHECK enum atl_code backup_link_check_memory(const struct backup_link *link, struct atl_error *err);
+enum atl_code backup_link_check_memory(const struct backup_link *link, struct atl_error *err);
 /* Gives an empty buffer the memory of an earlier request, if there is any. */
 void backup_link_take_spare(struct backup_link *link, struct atl_buf *buf);
 
 bool backup_exchange_is_wanted(const struct backup_exchange *exchange);
 /* HTTP/1.1: reads the body into the call. Returns false if the client has left. */
-ATL_MUST_CHECK bool backup_exchange_read_body(struct backup_exchange *exchange);
+[[nodiscard]] bool backup_exchange_read_body(struct backup_exchange *exchange);
 /* HTTP/1.1: sends the next bytes of a large answer. Returns false if the client has left. */
-ATL_MUST_CHECK bool backup_exchange_stream(struct backup_exchange *exchange, const void *bytes, size_t size);
+[[nodiscard]] bool backup_exchange_stream(struct backup_exchange *exchange, const void *bytes, size_t size);
 /* Answers with status 101, after which the connection speaks HTTP/2. The caller still has to drop the call.
  */
 void backup_exchange_upgrade(struct backup_exchange *exchange, const char *protocol);

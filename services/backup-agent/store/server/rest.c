@@ -86,7 +86,7 @@ static enum atl_code reply_task_log(struct atl_task_reader *reader, const struct
         json_object_object_add(row, "t", json_object_new_string(part.lines[i]));
         json_object_array_add(list, row);
     }
-    backup_call_reply(call, list);
+    (void)backup_call_reply(call, list);
     call->reply.length--; /* the closing brace */
     atl_json_add(&call->reply, ",'total':%zu,'active':%s}", part.total,
                  info->state == ATL_TASK_STOPPED ? "false" : "true");

@@ -142,7 +142,7 @@ enum atl_code backup_rest_list_groups(struct backup_access *access, struct backu
         if (snapshots.count > 0)
             json_object_array_add(list, describe_group(&access->store, &snapshots, &arena));
     }
-    backup_call_reply(call, list);
+    (void)backup_call_reply(call, list);
     return code;
 }
 
@@ -220,6 +220,6 @@ enum atl_code backup_rest_prune(struct backup_access *access, struct backup_call
         json_object_array_add(list, row);
         code = code == ATL_E_IO ? code : ATL_OK;
     }
-    backup_call_reply(call, list);
+    (void)backup_call_reply(call, list);
     return code;
 }

@@ -82,7 +82,7 @@ enum atl_code backup_rest_list_snapshots(struct backup_access *access, struct ba
         for (size_t k = 0; k < snapshots.count; k++)
             json_object_array_add(list, describe_snapshot(&access->store, &snapshots.items[k], owner));
     }
-    backup_call_reply(call, list);
+    (void)backup_call_reply(call, list);
     return code;
 }
 

@@ -155,7 +155,7 @@ static void add_gc_row(const Atoll__Datastore__V1__AdmittedStore *admitted, stru
     BACKUP_STORE_AT_EXIT struct backup_store store = {0};
     if (!audits_store(admitted))
         return;
-    (void)!backup_store_init(&store, admitted->store->path, NULL); /* the result of the job is still known */
+    (void)backup_store_init(&store, admitted->store->path, NULL); /* the result of the job is still known */
     json_object_array_add(list, describe_gc(&store, admitted->store));
 }
 
@@ -319,7 +319,7 @@ enum atl_code backup_rest_list_tasks(struct backup_access *access, struct backup
             json_object_array_add(list, describe_task(task));
         total++;
     }
-    backup_call_reply(call, list);
+    (void)backup_call_reply(call, list);
     call->reply.length--; /* the closing brace */
     atl_json_add(&call->reply, ",'total':%zu}", total);
     return ATL_OK;

@@ -10,14 +10,13 @@
 
 /* Runs a job. The repository's namespace is the default for remote-ns. Errors: STATE some snapshots failed.
  */
-ATL_MUST_CHECK enum atl_code backup_sync(const struct backup_work *work,
-                                         const Atoll__Datastore__V1__Sync *job,
-                                         const struct atl_pbs_repository *repository, struct atl_error *err);
+enum atl_code backup_sync(const struct backup_work *work, const Atoll__Datastore__V1__Sync *job,
+                          const struct atl_pbs_repository *repository, struct atl_error *err);
 
 /* Fills an empty list with the snapshots of one namespace. `owner` is that of the job. */
-ATL_MUST_CHECK enum atl_code backup_sync_list_folder(const struct backup_store *store, const char *ns,
-                                                     const char *owner, struct atl_arena *arena,
-                                                     struct backup_sync_list *list, struct atl_error *err);
+enum atl_code backup_sync_list_folder(const struct backup_store *store, const char *ns, const char *owner,
+                                      struct atl_arena *arena, struct backup_sync_list *list,
+                                      struct atl_error *err);
 
 /* The copy of one snapshot. Chunks travel as they are stored, so a sync needs no key. */
 struct backup_copy {
@@ -31,7 +30,7 @@ struct backup_copy {
     double start, end; /* its range */
     _Atomic uint64_t transferred_bytes;
 };
-ATL_MUST_CHECK enum atl_code backup_copy_pull(struct backup_copy *copy, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_copy_push(struct backup_copy *copy, struct atl_error *err);
+enum atl_code backup_copy_pull(struct backup_copy *copy, struct atl_error *err);
+enum atl_code backup_copy_push(struct backup_copy *copy, struct atl_error *err);
 
 #endif

@@ -25,8 +25,8 @@ struct backup_work {
 ATL_PRINTF(2, 3) void backup_work_log(const struct backup_work *work, const char *format, ...);
 ATL_PRINTF(2, 3) void backup_work_warn(const struct backup_work *work, const char *format, ...);
 /* Errors: CANCELLED the task was stopped. */
-ATL_MUST_CHECK enum atl_code backup_work_progress(const struct backup_work *work, double done,
-                                                  const char *what, struct atl_error *err);
+enum atl_code backup_work_progress(const struct backup_work *work, double done, const char *what,
+                                   struct atl_error *err);
 
 struct backup_parallel {
     size_t count;
@@ -36,15 +36,14 @@ struct backup_parallel {
     const char *what;  /* the text of the progress */
     double start, end; /* the range of the progress */
 };
-ATL_MUST_CHECK enum atl_code backup_work_parallel(const struct backup_work *work,
-                                                  const struct backup_parallel *parallel,
-                                                  struct atl_error *err);
+enum atl_code backup_work_parallel(const struct backup_work *work, const struct backup_parallel *parallel,
+                                   struct atl_error *err);
 /* The number of threads for work that needs both the disk and the processor. */
 unsigned int backup_thread_count(void);
 constexpr int BACKUP_THREADS_MAX = 8;
 
 /* Removes the chunks that nothing uses. Errors: CONFLICT another collection runs; INVALID a damaged index. */
-ATL_MUST_CHECK enum atl_code backup_collect(const struct backup_work *work, struct atl_error *err);
+enum atl_code backup_collect(const struct backup_work *work, struct atl_error *err);
 
 struct backup_verify {
     struct backup_scope scope;
@@ -54,8 +53,8 @@ struct backup_verify {
     size_t *ret_damaged; /* may be NULL; gets the number of snapshots that have failed, also after an error */
 };
 /* Errors: STATE a snapshot is damaged. */
-ATL_MUST_CHECK enum atl_code backup_verify(const struct backup_work *work, const struct backup_verify *verify,
-                                           struct atl_error *err);
+enum atl_code backup_verify(const struct backup_work *work, const struct backup_verify *verify,
+                            struct atl_error *err);
 
 /* Returns the id of the task as a manifest records it. */
 const char *backup_verify_upid(const struct backup_work *work, struct atl_arena *arena);
@@ -67,32 +66,27 @@ struct backup_move {
     bool deletes_source;   /* the emptied namespaces */
 };
 /* Errors: EXISTS; CONFLICT a group or a snapshot is in use; INVALID the target. */
-ATL_MUST_CHECK enum atl_code backup_move(const struct backup_work *work, const struct backup_move *move,
-                                         struct atl_error *err);
+enum atl_code backup_move(const struct backup_work *work, const struct backup_move *move,
+                          struct atl_error *err);
 
 struct backup_prune_plan {
     struct backup_refs snapshots;
     struct atl_retained *marks; /* one for each snapshot */
 };
-ATL_MUST_CHECK enum atl_code backup_prune_plan(const struct backup_store *store,
-                                               const struct backup_ref *group,
-                                               const struct atl_retention *retention, struct atl_arena *arena,
-                                               struct backup_prune_plan *ret_plan, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_prune(const struct backup_work *work, const struct backup_scope *scope,
-                                          const struct atl_retention *retention, bool dry_run,
-                                          struct atl_error *err);
+enum atl_code backup_prune_plan(const struct backup_store *store, const struct backup_ref *group,
+                                const struct atl_retention *retention, struct atl_arena *arena,
+                                struct backup_prune_plan *ret_plan, struct atl_error *err);
+enum atl_code backup_prune(const struct backup_work *work, const struct backup_scope *scope,
+                           const struct atl_retention *retention, bool dry_run, struct atl_error *err);
 /* Removes one snapshot, and logs the result. Returns false if it stays. */
 bool backup_prune_snapshot(const struct backup_work *work, const struct backup_ref *ref, bool dry_run);
 
 /* The same operations with the parameters of a job. */
-ATL_MUST_CHECK enum atl_code backup_verify_for_job(const struct backup_work *work,
-                                                   const Atoll__Datastore__V1__VerifyRequest *params,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_prune_for_job(const struct backup_work *work,
-                                                  const Atoll__Datastore__V1__Job *job,
-                                                  struct atl_error *err);
-ATL_MUST_CHECK enum atl_code backup_move_for_job(const struct backup_work *work,
-                                                 const Atoll__Datastore__V1__Move *params,
-                                                 struct atl_error *err);
+enum atl_code backup_verify_for_job(const struct backup_work *work,
+                                    const Atoll__Datastore__V1__VerifyRequest *params, struct atl_error *err);
+enum atl_code backup_prune_for_job(const struct backup_work *work, const Atoll__Datastore__V1__Job *job,
+                                   struct atl_error *err);
+enum atl_code backup_move_for_job(const struct backup_work *work, const Atoll__Datastore__V1__Move *params,
+                                  struct atl_error *err);
 
 #endif

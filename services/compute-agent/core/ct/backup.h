@@ -41,9 +41,9 @@ struct compute_ct_restore {
  * ret_dropped: the keys of the lines that were left out, NULL-terminated. Errors: ATL_E_INVALID and
  * ATL_E_UNIMPLEMENTED, with the setting.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore,
-                                                    struct atl_arena *arena, struct compute_ct_doc *ret_doc,
-                                                    const char ***ret_dropped, struct atl_error *err);
+enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, struct atl_arena *arena,
+                                     struct compute_ct_doc *ret_doc, const char ***ret_dropped,
+                                     struct atl_error *err);
 
 /* Lists a line for each volume of the backup's configuration that does not come back with its files. */
 char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, struct atl_arena *arena,

@@ -20,9 +20,9 @@ void compute_ct_add(struct compute_ct_build *build, const char *key, const char 
 ATL_PRINTF(3, 4)
 void compute_ct_addf(struct compute_ct_build *build, const char *key, const char *format, ...);
 
-ATL_MUST_CHECK enum atl_code compute_ct_build_net(struct compute_ct_build *build);
-ATL_MUST_CHECK enum atl_code compute_ct_build_mounts(struct compute_ct_build *build);
-ATL_MUST_CHECK enum atl_code compute_ct_build_devices(struct compute_ct_build *build);
+enum atl_code compute_ct_build_net(struct compute_ct_build *build);
+enum atl_code compute_ct_build_mounts(struct compute_ct_build *build);
+enum atl_code compute_ct_build_devices(struct compute_ct_build *build);
 void compute_ct_build_limits(struct compute_ct_build *build);
 
 /* Escapes a path for fstab(5): spaces, tabs, backslashes and '#' become octal escapes. */

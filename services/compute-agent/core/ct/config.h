@@ -84,11 +84,10 @@ struct compute_ct_plan {
  * Errors, with the field name: ATL_E_INVALID forbidden raw key, duplicate mount path, path outside the root
  * or duplicate interface name.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config,
-                                                const struct atl_line *raw, size_t raw_count,
-                                                const struct compute_ct_host_info *host_info,
-                                                struct atl_arena *arena, struct compute_ct_plan *ret_plan,
-                                                struct atl_error *err);
+enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config, const struct atl_line *raw,
+                                 size_t raw_count, const struct compute_ct_host_info *host_info,
+                                 struct atl_arena *arena, struct compute_ct_plan *ret_plan,
+                                 struct atl_error *err);
 
 /* Writes the `key = value` lines of a liblxc configuration file. */
 void compute_ct_plan_text(const struct compute_ct_plan *plan, struct atl_buf *out);

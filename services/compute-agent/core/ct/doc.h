@@ -23,8 +23,8 @@ struct compute_ct_doc {
 };
 
 /* Parses a file and keeps unknown lines. Errors: ATL_E_INVALID the file exceeds the codec's limits. */
-ATL_MUST_CHECK enum atl_code compute_ct_doc_read(const char *text, size_t length, struct atl_arena *arena,
-                                                 struct compute_ct_doc *ret_doc, struct atl_error *err);
+enum atl_code compute_ct_doc_read(const char *text, size_t length, struct atl_arena *arena,
+                                  struct compute_ct_doc *ret_doc, struct atl_error *err);
 
 /* Creates a file that contains only this configuration. */
 void compute_ct_doc_new(Atoll__Lxc__V1__Config *config, struct atl_arena *arena,
@@ -87,10 +87,8 @@ struct compute_ct_change {
  * (backup)"), or the update would destroy a volume of a protected container. After an error, discard the
  * document: it may be partly changed.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc,
-                                                   const struct compute_ct_update *update,
-                                                   struct compute_ct_change *ret_change,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct compute_ct_update *update,
+                                    struct compute_ct_change *ret_change, struct atl_error *err);
 
 /* Assigns missing MAC addresses. An interface keeps the address of the same slot in `old` (may be NULL). */
 void compute_ct_fill_macs(Atoll__Lxc__V1__Config *config, const Atoll__Lxc__V1__Config *old,

@@ -24,9 +24,9 @@ typedef const char *compute_ct_image_read_fn(const char *name, void *user);
  * Finds the image for `arch` (as in a container's configuration). The result lives in the arena.
  * Errors: ATL_E_INVALID for the field ostemplate.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_image_find(const char *arch, compute_ct_image_read_fn *read_member,
-                                                   void *user, struct atl_arena *arena,
-                                                   struct compute_ct_image *ret_image, struct atl_error *err);
+enum atl_code compute_ct_image_find(const char *arch, compute_ct_image_read_fn *read_member, void *user,
+                                    struct atl_arena *arena, struct compute_ct_image *ret_image,
+                                    struct atl_error *err);
 
 /*
  * Reduces an image's configuration to one line for compute_ct_image_apply(), in the arena. passwd and group
@@ -40,7 +40,6 @@ const char *compute_ct_image_settings(const char *config, const char *passwd, co
  * Adds the image's command, environment, user, working folder and stop signal to a new container. The
  * container's own settings take precedence. Errors: ATL_E_INVALID a value cannot be stored.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *settings,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *settings, struct atl_error *err);
 
 #endif

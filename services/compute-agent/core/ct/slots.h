@@ -41,26 +41,24 @@ void compute_ct_remove_snapshot(struct compute_ct_doc *doc, const char *name, ui
  * The methods run these checks for a quick answer, and the tasks repeat them. Each refuses a locked
  * container. Errors: ATL_E_STATE; ATL_E_INVALID with the parameter; those of core/guest/snapshots.h.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_check_snapshot(struct compute_ct_doc *doc, uint32_t vmid,
-                                                       const char *name, struct atl_error *err);
+enum atl_code compute_ct_check_snapshot(struct compute_ct_doc *doc, uint32_t vmid, const char *name,
+                                        struct atl_error *err);
 /* complete: refuse a snapshot that has a `snapstate`. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_has_snapshot(struct compute_ct_doc *doc, const char *name,
-                                                           bool complete, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_check_template(struct compute_ct_doc *doc, uint32_t vmid,
-                                                       bool running, struct atl_error *err);
+enum atl_code compute_ct_check_has_snapshot(struct compute_ct_doc *doc, const char *name, bool complete,
+                                            struct atl_error *err);
+enum atl_code compute_ct_check_template(struct compute_ct_doc *doc, uint32_t vmid, bool running,
+                                        struct atl_error *err);
 /* target: the container of `target-vmid`, or NULL. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_move(const struct compute_ct_doc *doc,
-                                                   const struct compute_ct_doc *target,
-                                                   const Atoll__Lxc__V1__MoveVolumeRequest *request,
-                                                   bool running, struct atl_error *err);
+enum atl_code compute_ct_check_move(const struct compute_ct_doc *doc, const struct compute_ct_doc *target,
+                                    const Atoll__Lxc__V1__MoveVolumeRequest *request, bool running,
+                                    struct atl_error *err);
 
 /*
  * Builds the file of a clone in the arena of `source`. It still names the original volumes and has no MAC
  * addresses. A lock refuses only a clone of the current state.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source,
-                                                  const Atoll__Lxc__V1__CloneRequest *request, bool running,
-                                                  struct compute_ct_doc *ret_clone, struct atl_error *err);
+enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__Lxc__V1__CloneRequest *request,
+                                   bool running, struct compute_ct_doc *ret_clone, struct atl_error *err);
 
 /*
  * Removes the slot `name` and gives its volume, which is now called `volume`, to target as `target_name`. For
@@ -70,7 +68,7 @@ void compute_ct_give_volume(struct compute_ct_doc *doc, const char *name, struct
                             const char *target_name, const char *volume, bool target_running);
 
 /* Checks that a restore or a creation may replace a container. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid,
-                                                      bool running, bool passes_lock, struct atl_error *err);
+enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid, bool running,
+                                       bool passes_lock, struct atl_error *err);
 
 #endif

@@ -19,9 +19,8 @@ enum compute_ct_volume_kind compute_ct_volume_kind(const char *volume);
  * "STORE:SIZE" -> store and size in bytes, rounded up to MiB. SIZE is in GiB and may have a fraction.
  * Errors: ATL_E_INVALID, field names the parameter.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_volume_new(const char *volume, const char *field,
-                                                   struct atl_arena *arena, const char **ret_store,
-                                                   uint64_t *ret_bytes, struct atl_error *err);
+enum atl_code compute_ct_volume_new(const char *volume, const char *field, struct atl_arena *arena,
+                                    const char **ret_store, uint64_t *ret_bytes, struct atl_error *err);
 
 /* The store of a volume id ("local"), or NULL. */
 const char *compute_ct_volume_store(const char *volume, struct atl_arena *arena);
@@ -38,8 +37,8 @@ char *compute_ct_size_text(uint64_t bytes, struct atl_arena *arena);
  * Computes the size after a resize: "+2G" is relative to now_bytes, "10G" is absolute. A number without a
  * unit means bytes. Errors: ATL_E_INVALID (field "size") invalid, too large or smaller than now_bytes.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes,
-                                                     uint64_t *ret_bytes, struct atl_error *err);
+enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint64_t *ret_bytes,
+                                      struct atl_error *err);
 
 /*
  * True for an absolute path of at most 1024 bytes without control bytes, empty, "." or ".." components, or a

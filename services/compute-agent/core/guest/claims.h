@@ -48,9 +48,8 @@ bool compute_rules_name_pool(const char *text, const char *pool);
  * then apply to that address. The subnets of a vnet are bound enough. `subnets` is the plain text of
  * COMPUTE_RUNNING_SUBNETS, or NULL. Errors: ATL_E_DENIED.
  */
-ATL_MUST_CHECK enum atl_code compute_claims_check_sets(const struct compute_claims *claims,
-                                                       const struct compute_difference *difference,
-                                                       const char *subnets, struct atl_arena *arena,
-                                                       struct atl_error *err);
+enum atl_code compute_claims_check_sets(const struct compute_claims *claims,
+                                        const struct compute_difference *difference, const char *subnets,
+                                        struct atl_arena *arena, struct atl_error *err);
 
 #endif

@@ -39,8 +39,8 @@ bool compute_guest_lock_is(const char *lock, const char *name);
 /* Clients and ha-lrm match the texts of the following errors. */
 
 /* Succeeds if lock is NULL. Errors: ATL_E_STATE "VM is locked (backup)". */
-ATL_MUST_CHECK enum atl_code compute_guest_check_unlocked(const struct compute_guest_kind *kind,
-                                                          const char *lock, struct atl_error *err);
+enum atl_code compute_guest_check_unlocked(const struct compute_guest_kind *kind, const char *lock,
+                                           struct atl_error *err);
 /* Returns whether a request must respect the lock. No request skips or removes the lock of an import. */
 bool compute_guest_lock_binds(const char *lock, bool skiplock);
 /* Returns ATL_E_ABSENT "Configuration file 'PATH' does not exist". */

@@ -6,8 +6,7 @@
 #include "pure/base/arena.h"
 
 /* Checks the parameter `storage-map`, which may be NULL. Errors: ATL_E_INVALID it is ambiguous. */
-ATL_MUST_CHECK enum atl_code compute_restore_check_map(const char *map, struct atl_arena *arena,
-                                                       struct atl_error *err);
+enum atl_code compute_restore_check_map(const char *map, struct atl_arena *arena, struct atl_error *err);
 /* Returns the storage for a volume that was on `origin`: the map's, or `storage`, or `origin`. Both may be
  * NULL. */
 char *compute_restore_storage(const char *map, const char *storage, const char *origin,
@@ -22,8 +21,8 @@ bool compute_restore_storage_accepts(const char *storages, const char *storage, 
  */
 
 /* Refuses to start or unlock such a guest. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code compute_restore_check_finished(const struct compute_guest_kind *kind,
-                                                            const char *unfinished, struct atl_error *err);
+enum atl_code compute_restore_check_finished(const struct compute_guest_kind *kind, const char *unfinished,
+                                             struct atl_error *err);
 /* True if a restore may take over the lock of a guest that has no active task. */
 bool compute_restore_passes_lock(const char *lock, const char *unfinished, bool is_in_place);
 /* Returns the tags during a restore in place: the present and the given ones. style: see pure/guest/tags.h.

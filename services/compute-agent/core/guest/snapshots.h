@@ -44,8 +44,8 @@ struct atl_section compute_snapshots_copy_settings(const struct compute_snapshot
                                                    const struct atl_section *section, unsigned int dropped);
 
 /* Errors: ATL_E_INVALID the name is reserved; ATL_E_EXISTS "snapshot name 'x' already used". */
-ATL_MUST_CHECK enum atl_code compute_snapshots_check_name(const struct compute_snapshots *file,
-                                                          const char *name, struct atl_error *err);
+enum atl_code compute_snapshots_check_name(const struct compute_snapshots *file, const char *name,
+                                           struct atl_error *err);
 /* Adds a snapshot with `snapstate: prepare`. The name has passed the check. description may be NULL. */
 struct atl_section *compute_snapshots_add(const struct compute_snapshots *file, const char *name,
                                           const char *description, int64_t now);

@@ -49,9 +49,8 @@ void compute_catalog_fill(const struct compute_catalog *catalog, const struct co
  * Applies the parameters of a request: `id` or `cputype`, `delete`, and the settings. It ignores `digest`.
  * Errors: ATL_E_INVALID; ATL_E_EXISTS; ATL_E_ABSENT. The catalog must then be discarded.
  */
-ATL_MUST_CHECK enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum atl_verb verb,
-                                                    const struct atl_param *params, size_t count,
-                                                    struct atl_error *err);
+enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum atl_verb verb,
+                                     const struct atl_param *params, size_t count, struct atl_error *err);
 
 /* One `map` line of a mapping. The kind determines which texts may be NULL. */
 struct compute_place {
@@ -68,8 +67,7 @@ const struct compute_place *compute_catalog_places(const struct compute_catalog 
 
 bool compute_cpu_is_custom(const Atoll__Qemu__V1__Cpu *cpu); /* cpu may be NULL */
 /* Combines a custom model with the `cpu` setting of a VM, which takes precedence. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code compute_cpu_resolve(const struct compute_catalog *models,
-                                                 const Atoll__Qemu__V1__Cpu *cpu,
-                                                 const Atoll__Qemu__V1__Cpu **ret_cpu, struct atl_error *err);
+enum atl_code compute_cpu_resolve(const struct compute_catalog *models, const Atoll__Qemu__V1__Cpu *cpu,
+                                  const Atoll__Qemu__V1__Cpu **ret_cpu, struct atl_error *err);
 
 #endif

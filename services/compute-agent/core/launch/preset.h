@@ -36,10 +36,9 @@ Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl
  * Errors: ATL_E_INVALID there is no such preset, a setting would displace the image, or the VLAN or the
  * address would have no effect.
  */
-ATL_MUST_CHECK enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
-                                                  const struct compute_launch_facts *facts,
-                                                  const ProtobufCMessage *given, struct atl_arena *arena,
-                                                  struct compute_launch_plan *ret_plan,
-                                                  struct atl_error *err);
+enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
+                                   const struct compute_launch_facts *facts, const ProtobufCMessage *given,
+                                   struct atl_arena *arena, struct compute_launch_plan *ret_plan,
+                                   struct atl_error *err);
 
 #endif

@@ -14,12 +14,10 @@
  * loses its snapshots and pending changes. Errors: ATL_E_INVALID a setting is unknown or invalid, or it names
  * a volume that is neither from the tunnel nor an ISO image.
  */
-ATL_MUST_CHECK enum atl_code compute_arrival_read_vm(const Atoll__Remote__V1__AdmitRequest *arrival,
-                                                     struct atl_arena *arena, struct compute_file *ret_file,
-                                                     struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_arrival_read_ct(const Atoll__Remote__V1__AdmitRequest *arrival,
-                                                     struct atl_arena *arena, struct compute_ct_doc *ret_doc,
-                                                     struct atl_error *err);
+enum atl_code compute_arrival_read_vm(const Atoll__Remote__V1__AdmitRequest *arrival, struct atl_arena *arena,
+                                      struct compute_file *ret_file, struct atl_error *err);
+enum atl_code compute_arrival_read_ct(const Atoll__Remote__V1__AdmitRequest *arrival, struct atl_arena *arena,
+                                      struct compute_ct_doc *ret_doc, struct atl_error *err);
 
 /* Returns the text of a guest's file with another id for one volume. */
 char *compute_arrival_rename(const char *text, const char *volid, const char *new_volid,

@@ -50,13 +50,11 @@ struct compute_control_command {
  * Moves the first complete line from `input` into the arena, without its end. *ret_line is NULL if there is
  * none. Errors: ATL_E_LIMIT the line is too long.
  */
-ATL_MUST_CHECK enum atl_code compute_control_take_line(struct atl_buf *input, struct atl_arena *arena,
-                                                       const char **ret_line, size_t *ret_length,
-                                                       struct atl_error *err);
+enum atl_code compute_control_take_line(struct atl_buf *input, struct atl_arena *arena, const char **ret_line,
+                                        size_t *ret_length, struct atl_error *err);
 /* Perl writes a number as a string or the reverse, and null for a missing value. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code compute_control_parse(const char *line, size_t length, struct atl_arena *arena,
-                                                   struct compute_control_command *ret_command,
-                                                   struct atl_error *err);
+enum atl_code compute_control_parse(const char *line, size_t length, struct atl_arena *arena,
+                                    struct compute_control_command *ret_command, struct atl_error *err);
 
 /* The source uses these only as names. No such files exist. */
 const char *compute_control_socket(const struct compute_guest_kind *kind, uint32_t vmid, bool for_disks,
@@ -75,8 +73,8 @@ struct compute_control_times {
     atl_ns stream_at; /* since then the worker waits for more of a volume; 0: it does not */
 };
 /* Errors: ATL_E_DEADLINE the source has been silent for too long. */
-ATL_MUST_CHECK enum atl_code compute_control_check_times(const struct compute_control_times *times,
-                                                         atl_ns now, struct atl_error *err);
+enum atl_code compute_control_check_times(const struct compute_control_times *times, atl_ns now,
+                                          struct atl_error *err);
 
 /*
  * The source may keep a stream open after its last byte, and only raw+size tells its length. But the source

@@ -27,10 +27,9 @@ struct compute_remote_guest {
  * Parses the file and lists its volumes. Errors: ATL_E_STATE the guest cannot leave its cluster: it is a
  * template, or has snapshots, a CD image, a path or a device of the host. The error names the setting.
  */
-ATL_MUST_CHECK enum atl_code compute_remote_read(const struct compute_guest_kind *kind, const char *text,
-                                                 struct atl_arena *arena,
-                                                 struct compute_remote_guest *ret_guest,
-                                                 struct atl_error *err);
+enum atl_code compute_remote_read(const struct compute_guest_kind *kind, const char *text,
+                                  struct atl_arena *arena, struct compute_remote_guest *ret_guest,
+                                  struct atl_error *err);
 
 const char *compute_remote_lock(const struct compute_remote_guest *guest);
 

@@ -147,9 +147,8 @@ struct compute_move_text {
  * Converts the source's domain XML into a domain that waits for the incoming migration. Applies `texts` to
  * attribute and element values. Errors: ATL_E_INTERNAL invalid domain XML.
  */
-ATL_MUST_CHECK enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *texts,
-                                              size_t count, struct atl_arena *arena, struct atl_buf *out,
-                                              struct atl_error *err);
+enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *texts, size_t count,
+                               struct atl_arena *arena, struct atl_buf *out, struct atl_error *err);
 
 /* Moves the sockets of a domain that another node has saved into run_dir, which ends with /qemu/VMID. */
 const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, struct atl_arena *arena);

@@ -16,9 +16,8 @@ Atoll__Qemu__V1__ListAdviceReply *compute_advise(const Atoll__Qemu__V1__Config *
                                                  struct atl_arena *arena);
 
 /* Fills in the settings of `ret_change`, and defers all of them. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code compute_advice_to_change(const Atoll__Qemu__V1__Advice *advice,
-                                                      struct atl_arena *arena,
-                                                      Atoll__Qemu__V1__UpdateConfigRequest *ret_change,
-                                                      struct atl_error *err);
+enum atl_code compute_advice_to_change(const Atoll__Qemu__V1__Advice *advice, struct atl_arena *arena,
+                                       Atoll__Qemu__V1__UpdateConfigRequest *ret_change,
+                                       struct atl_error *err);
 
 #endif

@@ -12,8 +12,8 @@ bool compute_backup_includes(const struct compute_disk *disk);
 /* The name of a disk in a backup: "drive-scsi0". */
 char *compute_backup_device(const char *drive, struct atl_arena *arena);
 /* Appends the current settings, without snapshots, pending changes, unused disks and the lock. */
-ATL_MUST_CHECK enum atl_code compute_backup_write_config(const struct compute_file *file, struct atl_buf *out,
-                                                         struct atl_error *err);
+enum atl_code compute_backup_write_config(const struct compute_file *file, struct atl_buf *out,
+                                          struct atl_error *err);
 /* Appends the line that makes a restore read the disk. */
 void compute_backup_write_map(const struct compute_disk *disk, const char *format, struct atl_buf *out);
 
@@ -66,10 +66,8 @@ struct compute_restore_plan {
 };
 
 /* Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code compute_restore_plan(const struct compute_restore_input *input,
-                                                  struct atl_arena *arena,
-                                                  struct compute_restore_plan *ret_plan,
-                                                  struct atl_error *err);
+enum atl_code compute_restore_plan(const struct compute_restore_input *input, struct atl_arena *arena,
+                                   struct compute_restore_plan *ret_plan, struct atl_error *err);
 /* Keeps the volumes of the overwritten guest that the backup does not replace, as unused disks. */
 void compute_restore_keep_volumes(const Atoll__Qemu__V1__Config *present,
                                   const Atoll__Qemu__V1__Restore *restore, uint32_t vmid,

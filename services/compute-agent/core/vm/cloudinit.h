@@ -62,8 +62,8 @@ bool compute_is_password_hash(const char *text);
  * gets the stored clear text, for the caller to hash. Errors: ATL_E_INVALID the guest becomes Windows, and
  * has a hash.
  */
-ATL_MUST_CHECK enum atl_code compute_password_follow_ostype(Atoll__Qemu__V1__Config *set,
-                                                            const Atoll__Qemu__V1__Config *present,
-                                                            struct atl_arena *arena, struct atl_error *err);
+enum atl_code compute_password_follow_ostype(Atoll__Qemu__V1__Config *set,
+                                             const Atoll__Qemu__V1__Config *present, struct atl_arena *arena,
+                                             struct atl_error *err);
 
 #endif

@@ -22,8 +22,8 @@ struct compute_file {
 };
 
 /* Parses a guest file and keeps unknown lines. main and pending are never NULL. Errors: ATL_E_INTERNAL. */
-ATL_MUST_CHECK enum atl_code compute_file_read(const char *text, size_t size, struct atl_arena *arena,
-                                               struct compute_file *ret_file, struct atl_error *err);
+enum atl_code compute_file_read(const char *text, size_t size, struct atl_arena *arena,
+                                struct compute_file *ret_file, struct atl_error *err);
 /* An empty file. */
 void compute_file_new(struct atl_arena *arena, struct compute_file *ret_file);
 /* Writes the file. Omits an empty [PENDING] section, and drops the journal of an unlocked guest. */
@@ -38,9 +38,8 @@ struct compute_setting {
 struct compute_setting *compute_settings(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena,
                                          size_t *ret_count);
 /* Sets one parameter from its text. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code compute_setting_set(Atoll__Qemu__V1__Config *config, const char *name,
-                                                 const char *value, struct atl_arena *arena,
-                                                 struct atl_error *err);
+enum atl_code compute_setting_set(Atoll__Qemu__V1__Config *config, const char *name, const char *value,
+                                  struct atl_arena *arena, struct atl_error *err);
 const char *compute_setting_get(const Atoll__Qemu__V1__Config *config, const char *name,
                                 struct atl_arena *arena);
 bool compute_setting_given(const Atoll__Qemu__V1__Config *config, const char *name);
@@ -60,8 +59,7 @@ const char *compute_list_remove(const char *list, const char *name, struct atl_a
  * the memory.
  * Errors: ATL_E_INVALID, with each fault in `errors`.
  */
-ATL_MUST_CHECK enum atl_code compute_config_check(const Atoll__Qemu__V1__Config *config,
-                                                  struct atl_errors *errors);
+enum atl_code compute_config_check(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors);
 
 /* Adds an error for each missing boot device. A VM can start without them, and may get its disks later. */
 void compute_config_check_boot(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors);

@@ -167,7 +167,7 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
         disk->drive->size = atl_arena_alloc(arena, ATL_NUMBER_MAX);
         compute_size_format(volume->size_bytes, disk->drive->size, ATL_NUMBER_MAX);
     }
-    (void)!compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
+    (void)compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
     for (size_t i = 0; i < errors.count; i++) {
         if (atl_text_begins(errors.items[i].field, name))
             return atl_fail_at(err, ATL_E_INVALID, "target-disk", name, errors.items[i].text,

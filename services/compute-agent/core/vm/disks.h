@@ -50,11 +50,10 @@ void compute_config_drop_disk(Atoll__Qemu__V1__Config *config, const char *name,
  * the size of its volume, which an unused disk lacks. For a running guest the change is pending. Errors:
  * ATL_E_INVALID the name is in use, or does not suit the disk.
  */
-ATL_MUST_CHECK enum atl_code compute_file_take_disk(struct compute_file *file, const char *name,
-                                                    const Atoll__Qemu__V1__Config *from,
-                                                    const char *from_name,
-                                                    const Atoll__Storage__V1__VolumeInfo *volume,
-                                                    bool running, struct atl_error *err);
+enum atl_code compute_file_take_disk(struct compute_file *file, const char *name,
+                                     const Atoll__Qemu__V1__Config *from, const char *from_name,
+                                     const Atoll__Storage__V1__VolumeInfo *volume, bool running,
+                                     struct atl_error *err);
 
 struct compute_snapshots compute_file_snapshots(struct compute_file *file);
 /* Returns the settings of a section. Its config and state are never NULL. */
@@ -80,16 +79,15 @@ void compute_file_clone(struct compute_file *source, const struct atl_section *s
  * Checks that a disk can move. With loses_volume, the guest will no longer have the old volume. A LUN has no
  * owner, so it can only be copied. Errors: ATL_E_STATE.
  */
-ATL_MUST_CHECK enum atl_code compute_disk_check_move(const struct compute_file *file, uint32_t vmid,
-                                                     const struct compute_disk *disk, bool loses_volume,
-                                                     struct atl_error *err);
+enum atl_code compute_disk_check_move(const struct compute_file *file, uint32_t vmid,
+                                      const struct compute_disk *disk, bool loses_volume,
+                                      struct atl_error *err);
 /*
  * Refuses a move of an image file that would change nothing. storage and format may be NULL. Only its storage
  * knows whether another volume is a linked clone, so the task checks those.
  */
-ATL_MUST_CHECK enum atl_code compute_disk_check_new_place(const struct compute_disk *disk,
-                                                          const char *storage, const char *format,
-                                                          struct atl_error *err);
+enum atl_code compute_disk_check_new_place(const struct compute_disk *disk, const char *storage,
+                                           const char *format, struct atl_error *err);
 enum atl_code compute_disk_refuse_same_place(struct atl_error *err);
 
 #endif

@@ -210,8 +210,7 @@ const char *compute_domain_agent_socket(const char *xml, struct atl_arena *arena
 uint32_t compute_domain_boot(const char *xml, const char *name);
 
 /* Sets the MTUs that "net0=1400,net1=0" names; 0 removes one. Errors: ATL_E_INVALID for nets-host-mtu. */
-ATL_MUST_CHECK enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *list,
-                                                  struct atl_error *err);
+enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *list, struct atl_error *err);
 /* Returns such a list for the virtio interfaces of a running domain, or NULL if it has none. */
 char *compute_domain_net_mtus(const char *xml, struct atl_arena *arena);
 /* Returns the element of the interface with this name ("net0"), or NULL. */

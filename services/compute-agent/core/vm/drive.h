@@ -65,8 +65,8 @@ bool compute_volume_storage(const char *volid, char *storage, size_t size);
 /*
  * "32G", "512M", "1.5T", "1024" (bytes) -> bytes. Errors: ATL_E_INVALID naming field; ATL_E_RANGE past 1 EiB.
  */
-ATL_MUST_CHECK enum atl_code compute_size_parse(const char *text, const char *field, uint64_t *ret_bytes,
-                                                struct atl_error *err);
+enum atl_code compute_size_parse(const char *text, const char *field, uint64_t *ret_bytes,
+                                 struct atl_error *err);
 /* The shortest exact text ("32G", "528K", "1000"); 24 bytes are enough. */
 void compute_size_format(uint64_t bytes, char *text, size_t size);
 

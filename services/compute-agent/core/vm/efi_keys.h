@@ -17,9 +17,8 @@ struct compute_efi_enrolment {
  * Errors: ATL_E_ABSENT the firmware lacks a certificate; ATL_E_STATE the VM's store is damaged or has no
  * keys; ATL_E_LIMIT it is full. The store must then be discarded.
  */
-ATL_MUST_CHECK enum atl_code compute_efi_keys_append(uint8_t *store, const uint8_t *firmware, size_t size,
-                                                     struct compute_efi_enrolment *ret_enrolment,
-                                                     struct atl_error *err);
+enum atl_code compute_efi_keys_append(uint8_t *store, const uint8_t *firmware, size_t size,
+                                      struct compute_efi_enrolment *ret_enrolment, struct atl_error *err);
 /* Returns the name of a certificate of 2023 that the store lacks, or NULL. */
 const char *compute_efi_keys_find_missing(const uint8_t *store, size_t size);
 /* Marks all but the last version of both variables as deleted. */

@@ -16,8 +16,7 @@ const char *compute_processor_find_loss(const Atoll__Qemu__V1__Processor *guest,
                                         const Atoll__Qemu__V1__Processor *offer, struct atl_arena *arena);
 
 /* Checks a description from another node. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code compute_processor_check(const Atoll__Qemu__V1__Processor *guest,
-                                                     struct atl_error *err);
+enum atl_code compute_processor_check(const Atoll__Qemu__V1__Processor *guest, struct atl_error *err);
 /* Returns the value of QEMU's option -cpu that asks for the features of a checked description. */
 const char *compute_processor_option(const Atoll__Qemu__V1__Processor *guest, struct atl_arena *arena);
 

@@ -31,9 +31,9 @@ const char *compute_keep_writes_obstacle(const struct compute_disk *disk, bool h
 char *compute_unfinished_drives_to_text(const Atoll__Qemu__V1__Config *config, const char *names,
                                         struct atl_arena *arena);
 /* Returns that list. Errors: ATL_E_STATE a drive has another volume now, or the backup lacks it. */
-ATL_MUST_CHECK enum atl_code compute_unfinished_drives_read(const struct compute_file *file,
-                                                            const Atoll__Qemu__V1__Restore *restore,
-                                                            const char **ret_names, struct atl_error *err);
+enum atl_code compute_unfinished_drives_read(const struct compute_file *file,
+                                             const Atoll__Qemu__V1__Restore *restore, const char **ret_names,
+                                             struct atl_error *err);
 /* True if the file is that of an interrupted live restore of this backup, with keep-writes. */
 bool compute_restore_can_resume(const struct compute_file *file, const char *archive);
 

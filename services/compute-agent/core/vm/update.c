@@ -113,7 +113,7 @@ void compute_unused_add(Atoll__Qemu__V1__Config *config, const char *volid, stru
         if (compute_setting_given(config, name))
             continue;
         /* The text came out of a configuration, so it can be read back. */
-        (void)!compute_setting_set(config, name, volid, arena, NULL);
+        (void)compute_setting_set(config, name, volid, arena, NULL);
         return;
     }
 }

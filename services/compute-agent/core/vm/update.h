@@ -60,9 +60,9 @@ const char *compute_hot_to_text(enum compute_hot_kind kind);
  * `errors`; ATL_E_ABSENT the boot order names a missing device; ATL_E_STATE the change would remove a disk of
  * a protected guest.
  */
-ATL_MUST_CHECK enum atl_code compute_update(struct compute_file *file, const struct compute_change *change,
-                                            struct compute_update_plan *plan, struct atl_errors *errors,
-                                            struct atl_error *err);
+enum atl_code compute_update(struct compute_file *file, const struct compute_change *change,
+                             struct compute_update_plan *plan, struct atl_errors *errors,
+                             struct atl_error *err);
 
 /* Applies the pending changes, as a start does. */
 void compute_pending_apply(struct compute_file *file, uint32_t vmid, struct compute_update_plan *plan);

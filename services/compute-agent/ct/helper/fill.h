@@ -13,7 +13,7 @@ typedef enum atl_code compute_ct_extract_fn(const Atoll__Lxc__V1__UnpackSpec *sp
 int compute_ct_fill_main(int argc, char **argv, compute_ct_extract_fn *extract);
 
 /* Replaces the SSH host keys of a new container that has /etc/ssh. Call it outside the sandbox. */
-ATL_MUST_CHECK enum atl_code compute_ct_renew_host_keys(const Atoll__Lxc__V1__UnpackSpec *spec,
-                                                        const char *root, struct atl_error *err);
+enum atl_code compute_ct_renew_host_keys(const Atoll__Lxc__V1__UnpackSpec *spec, const char *root,
+                                         struct atl_error *err);
 
 #endif

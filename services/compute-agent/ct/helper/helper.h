@@ -19,7 +19,7 @@ void *compute_ct_file_read(const char *path, size_t limit, size_t *ret_size);
  * Enters a private mount namespace. Only this process and its children see later mounts, which disappear when
  * the last of them exits.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_mounts_isolate(struct atl_error *err);
+enum atl_code compute_ct_mounts_isolate(struct atl_error *err);
 
 /*
  * Attaches a file to a free loop device, which detaches when its last user closes it. Returns its descriptor
@@ -28,14 +28,12 @@ ATL_MUST_CHECK enum atl_code compute_ct_mounts_isolate(struct atl_error *err);
 int compute_ct_loop_attach(const char *source, bool ro, char *device, size_t size, struct atl_error *err);
 
 /* Mounts each volume at FOLDER/SLOT, images over a loop device that frees itself. Blocks: disk. */
-ATL_MUST_CHECK enum atl_code compute_ct_mount_volumes(const char *folder,
-                                                      Atoll__Lxc__V1__Mount *const *mounts, size_t count,
-                                                      const Atoll__Lxc__V1__IdMap *map,
-                                                      struct atl_error *err);
+enum atl_code compute_ct_mount_volumes(const char *folder, Atoll__Lxc__V1__Mount *const *mounts, size_t count,
+                                       const Atoll__Lxc__V1__IdMap *map, struct atl_error *err);
 
 /* Covers the mount at `target` with a copy that has the id maps of `mount`. */
-ATL_MUST_CHECK enum atl_code compute_ct_mount_map_ids(const Atoll__Lxc__V1__Mount *mount, const char *target,
-                                                      struct atl_error *err);
+enum atl_code compute_ct_mount_map_ids(const Atoll__Lxc__V1__Mount *mount, const char *target,
+                                       struct atl_error *err);
 
 /* A time zone as the host knows it. */
 struct compute_ct_zone {
@@ -56,17 +54,15 @@ void compute_ct_zone_apply(const struct compute_ct_zone *zone);
  * Errors: the error of fn; ATL_E_IO the namespace cannot be created.
  */
 typedef enum atl_code compute_ct_sandbox_fn(void *user, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run(const char *root, const Atoll__Lxc__V1__IdMap *map,
-                                                    int keep_fd, compute_ct_sandbox_fn *fn, void *user,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_sandbox_run(const char *root, const Atoll__Lxc__V1__IdMap *map, int keep_fd,
+                                     compute_ct_sandbox_fn *fn, void *user, struct atl_error *err);
 /*
  * The same for a backup or a restore. For a privileged container, the child also keeps the capabilities for
  * device nodes, locked files and the attributes trusted.*, which root in that container has too.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run_for_backup(const char *root,
-                                                               const Atoll__Lxc__V1__IdMap *map, int keep_fd,
-                                                               compute_ct_sandbox_fn *fn, void *user,
-                                                               struct atl_error *err);
+enum atl_code compute_ct_sandbox_run_for_backup(const char *root, const Atoll__Lxc__V1__IdMap *map,
+                                                int keep_fd, compute_ct_sandbox_fn *fn, void *user,
+                                                struct atl_error *err);
 
 bool compute_ct_file_exists(const char *path);
 
@@ -77,16 +73,15 @@ bool compute_ct_file_is_ignored(const char *path);
  * Writes the guest's host name, network and login files. Call it inside the sandbox. Failing to set a
  * password or key is an error; other failures are only reported on stderr.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given, struct atl_error *err);
 
 /* --- host_paths.c --- */
 
 struct stat;
 /* Errors of both: ATL_E_STATE the host lacks it. */
-ATL_MUST_CHECK enum atl_code compute_ct_check_bind(const Atoll__Lxc__V1__Mount *mount, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_find_device(const Atoll__Lxc__V1__Device *device,
-                                                    struct stat *ret_info, struct atl_error *err);
+enum atl_code compute_ct_check_bind(const Atoll__Lxc__V1__Mount *mount, struct atl_error *err);
+enum atl_code compute_ct_find_device(const Atoll__Lxc__V1__Device *device, struct stat *ret_info,
+                                     struct atl_error *err);
 
 /* --- mmp.c --- */
 

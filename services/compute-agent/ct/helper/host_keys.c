@@ -50,7 +50,7 @@ static bool take_spare_key(const char *folder, const char *path, struct atl_aren
 {
     const char *spare = atl_arena_format(arena, "%s/../" COMPUTE_CT_SPARE_KEY, folder);
     const struct atl_fs_write_options options = {.open_flags = O_CREAT, .mode = 0600};
-    (void)!atl_fs_write(atl_arena_format(arena, "%s.wanted", spare), "", 0, &options, NULL);
+    (void)atl_fs_write(atl_arena_format(arena, "%s.wanted", spare), "", 0, &options, NULL);
     return rename(spare, path) == 0;
 }
 

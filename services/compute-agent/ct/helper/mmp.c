@@ -56,5 +56,5 @@ void compute_ct_mmp_clear(const char *source)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_tool tool = atl_ext4_clear_mmp(source, &arena);
     tool.timeout = ATL_MINUTE;
-    (void)!atl_tool_run(&tool, &arena, NULL, NULL); /* after a failure, the mount only waits */
+    (void)atl_tool_run(&tool, &arena, NULL, NULL); /* after a failure, the mount only waits */
 }

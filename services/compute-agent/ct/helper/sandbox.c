@@ -112,7 +112,7 @@ static enum atl_code enter_sandbox(const struct child *child, struct pipes *pipe
     return ATL_OK;
 }
 
-ATL_NORETURN static void child_main(const struct child *child, struct pipes *pipes)
+[[noreturn]] static void child_main(const struct child *child, struct pipes *pipes)
 {
     struct atl_error error = {0};
     enum atl_code code = enter_sandbox(child, pipes, &error);

@@ -19,12 +19,11 @@ constexpr int COMPUTE_CT_DEFER_FD = 4; /* a live restore has this socket instead
 /* --- volumes.c --- */
 
 /* Mounts the volumes at FOLDER/SLOT: for a backup read-only, for a restore also at their paths in rootfs. */
-ATL_MUST_CHECK enum atl_code compute_ct_files_mount(const Atoll__Lxc__V1__FilesSpec *spec,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_files_mount(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err);
 
 /* Writes the volumes to their disks. folder: where the root volume is mounted; "" inside the sandbox. */
-ATL_MUST_CHECK enum atl_code compute_ct_files_sync(const Atoll__Lxc__V1__FilesSpec *spec, const char *folder,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_files_sync(const Atoll__Lxc__V1__FilesSpec *spec, const char *folder,
+                                    struct atl_error *err);
 
 /* --- control.c: messages to the worker. The process exits when the worker has closed its end. --- */
 
@@ -78,7 +77,7 @@ struct compute_ct_walk {
     void *user;
 };
 /* Visits the entries of all volumes in the order of an archive. Follows no link. */
-ATL_MUST_CHECK enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct atl_error *err);
+enum atl_code compute_ct_walk_files(const struct compute_ct_walk *walk, struct atl_error *err);
 
 /* --- output.c --- */
 
@@ -87,22 +86,17 @@ struct compute_ct_output {
     struct compute_ct_meter meter;
 };
 #define COMPUTE_CT_OUTPUT_AT_EXIT ATL_CLEANUP(compute_ct_output_done)
-ATL_MUST_CHECK enum atl_code compute_ct_output_init(struct compute_ct_output *output,
-                                                    const Atoll__Lxc__V1__FilesSpec *spec,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_output_init(struct compute_ct_output *output, const Atoll__Lxc__V1__FilesSpec *spec,
+                                     struct atl_error *err);
 void compute_ct_output_done(struct compute_ct_output *output);
 /* content: empty unless the entry is a file that is not a reference. */
-ATL_MUST_CHECK enum atl_code compute_ct_output_add(struct compute_ct_output *output,
-                                                   const struct atl_pxar_entry *entry,
-                                                   const struct atl_file_content *content,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_output_add(struct compute_ct_output *output, const struct atl_pxar_entry *entry,
+                                    const struct atl_file_content *content, struct atl_error *err);
 
 /* --- save.c and restore.c --- */
 
-ATL_MUST_CHECK enum atl_code compute_ct_files_save(const Atoll__Lxc__V1__FilesSpec *spec,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
-                                                      const struct atl_tar_options *names,
-                                                      struct atl_error *err);
+enum atl_code compute_ct_files_save(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err);
+enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
+                                       const struct atl_tar_options *names, struct atl_error *err);
 
 #endif

@@ -14,13 +14,11 @@
 /* --- stash.c --- */
 
 /* Outside the sandbox, while the volumes are mounted side by side. Follows no link. */
-ATL_MUST_CHECK enum atl_code compute_ct_stash_fill(const Atoll__Lxc__V1__FilesSpec *spec,
-                                                   struct atl_error *err);
+enum atl_code compute_ct_stash_fill(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err);
 /* See atl_extract_options.reuse_file. taken: the files with several names that have been reused. */
 int compute_ct_stash_take(const Atoll__Lxc__V1__FilesSpec *spec, const char *path, int parent_fd,
                           struct atl_key_table *taken);
-ATL_MUST_CHECK enum atl_code compute_ct_stash_remove(const Atoll__Lxc__V1__FilesSpec *spec,
-                                                     struct atl_error *err);
+enum atl_code compute_ct_stash_remove(const Atoll__Lxc__V1__FilesSpec *spec, struct atl_error *err);
 
 /* --- compare.c --- */
 
@@ -34,8 +32,7 @@ struct compute_ct_unchecked {
 /* Returns false with errno. */
 bool compute_ct_unchecked_add(struct compute_ct_unchecked *list, const struct atl_pxar_entry *entry, int fd);
 /* Gives the files the contents of the backup, and keeps their attributes. */
-ATL_MUST_CHECK enum atl_code compute_ct_unchecked_correct(const struct compute_ct_unchecked *list,
-                                                          struct compute_ct_meter *meter,
-                                                          struct atl_error *err);
+enum atl_code compute_ct_unchecked_correct(const struct compute_ct_unchecked *list,
+                                           struct compute_ct_meter *meter, struct atl_error *err);
 
 #endif

@@ -57,9 +57,8 @@ static inline struct atl_key compute_ct_inode_key(const struct stat *info)
 /* --- live.c --- */
 
 /* Mounts the volumes, runs `extract` in the sandbox, and fills the files. */
-ATL_MUST_CHECK enum atl_code compute_ct_live_restore(const Atoll__Lxc__V1__FilesSpec *spec,
-                                                     compute_ct_sandbox_fn *extract, void *user,
-                                                     struct atl_error *err);
+enum atl_code compute_ct_live_restore(const Atoll__Lxc__V1__FilesSpec *spec, compute_ct_sandbox_fn *extract,
+                                      void *user, struct atl_error *err);
 /* In the sandbox: passes an empty file to the helper. Returns false with errno. */
 bool compute_ct_defer_file(const struct atl_pxar_entry *entry, int fd, void *user);
 
@@ -76,7 +75,7 @@ bool compute_ct_reserve_yield(struct compute_ct_live_volume *volume);
 /* --- fill.c --- */
 
 /* Fills all files, first those that a process waits for. */
-ATL_MUST_CHECK enum atl_code compute_ct_live_fill(struct compute_ct_live *live, struct atl_error *err);
+enum atl_code compute_ct_live_fill(struct compute_ct_live *live, struct atl_error *err);
 /* Waits up to 100 ms for opens, and fails them. */
 void compute_ct_live_deny_opens(void);
 

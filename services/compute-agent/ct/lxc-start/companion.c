@@ -25,7 +25,7 @@ static bool arrange_fds(int start_fd, int keep_fd)
            syscall(SYS_close_range, START_FD + 1U, ~0U, 0) == 0;
 }
 
-ATL_NORETURN static void companion_main(const Atoll__Lxc__V1__StartSpec *spec, compute_ct_companion_fn *fn,
+[[noreturn]] static void companion_main(const Atoll__Lxc__V1__StartSpec *spec, compute_ct_companion_fn *fn,
                                         int start_fd, int keep_fd)
 {
     pid_t monitor = 0;

@@ -18,7 +18,9 @@
 #include "ct/lxc-start/start.h"
 #include "io/fs.h"
 
-enum { CLIENTS_MAX = 64, RETRY_MS = 200, SCRIPT_FD = 9 /* udhcpc overwrites 3 and 4 */ };
+constexpr int CLIENTS_MAX = 64;
+constexpr int RETRY_MS = 200;
+constexpr int SCRIPT_FD = 9; /* udhcpc overwrites 3 and 4 */
 
 #define CAPABILITIES "-all,+net_admin,+net_raw,+net_bind_service"
 
@@ -35,7 +37,7 @@ static const char script[] =
         "--inh-caps=" CAPABILITIES, "--ambient-caps=" CAPABILITIES, "--no-new-privs", "--pdeathsig=KILL"
 
 /* The script, or this program, is passed as a descriptor: the user nobody needs no access to its folder. */
-ATL_NORETURN static void client_main(const char *interface, bool is_v6, int init_fd)
+[[noreturn]] static void client_main(const char *interface, bool is_v6, int init_fd)
 {
     const char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
     ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d", SCRIPT_FD);

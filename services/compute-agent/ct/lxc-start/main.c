@@ -185,13 +185,13 @@ static enum atl_code hotplug_from_file(const char *path, struct atl_error *err)
     return code;
 }
 
-ATL_NORETURN static void accepts_main(const char *key, const char *value)
+[[noreturn]] static void accepts_main(const char *key, const char *value)
 {
     struct lxc_container *container = lxc_container_new("check", "/nonexistent");
     _exit(container != NULL && container->set_config_item(container, key, value) ? 0 : 1);
 }
 
-ATL_NORETURN static void hotplug_main(const char *path)
+[[noreturn]] static void hotplug_main(const char *path)
 {
     struct atl_error error = {0};
     const bool has_failed = hotplug_from_file(path, &error) != ATL_OK;

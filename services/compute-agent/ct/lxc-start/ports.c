@@ -37,7 +37,7 @@ static bool has_ports(const Atoll__Lxc__V1__StartSpec *spec)
 }
 
 /* It must not hold the task's lock, or the pipes on which the task waits. */
-ATL_NORETURN static void plugger_main(const char *program, const char *folder, int lock_fd)
+[[noreturn]] static void plugger_main(const char *program, const char *folder, int lock_fd)
 {
     const int null_fd = open("/dev/null", O_WRONLY);
     if (dup2(null_fd, STDOUT_FILENO) >= 0 && dup2(null_fd, STDERR_FILENO) >= 0 &&

@@ -12,8 +12,7 @@ constexpr int COMPUTE_CT_HELPER_TASK_TYPES = 1;
 extern const struct atl_task_type compute_ct_helper_task_types[COMPUTE_CT_HELPER_TASK_TYPES];
 
 /* Mounts, sets up and starts. The process is in another mount namespace afterwards. */
-ATL_MUST_CHECK enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec,
-                                                        struct atl_error *err);
+enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err);
 
 /*
  * Removes the cgroup and its children from every hierarchy, if they are empty. With cgroup v1 a monitor
@@ -25,12 +24,10 @@ pid_t compute_ct_warm_cgroups(void);
 
 /* Remembers lxc.init.groups for the start; groups.c has the reason. Errors: ATL_E_LIMIT. */
 struct lxc_container;
-ATL_MUST_CHECK enum atl_code compute_ct_read_init_groups(struct lxc_container *container,
-                                                         struct atl_error *err);
+enum atl_code compute_ct_read_init_groups(struct lxc_container *container, struct atl_error *err);
 
 /* Writes FOLDER/run in one step and prints it. Errors: ATL_E_STATE the container has ended; ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_monitor,
-                                                 struct atl_error *err);
+enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_monitor, struct atl_error *err);
 
 /*
  * A companion is a process that serves one container until its monitor exits. Fork it before the volumes are
@@ -39,21 +36,19 @@ ATL_MUST_CHECK enum atl_code compute_ct_run_file(const char *folder, pid_t init,
  */
 constexpr int COMPUTE_CT_COMPANION_FD = 3;
 typedef void compute_ct_companion_fn(const Atoll__Lxc__V1__StartSpec *spec, int monitor_fd);
-ATL_MUST_CHECK enum atl_code compute_ct_companion_fork(const Atoll__Lxc__V1__StartSpec *spec,
-                                                       compute_ct_companion_fn *fn, int keep_fd, int *ret_fd,
-                                                       struct atl_error *err);
+enum atl_code compute_ct_companion_fork(const Atoll__Lxc__V1__StartSpec *spec, compute_ct_companion_fn *fn,
+                                        int keep_fd, int *ret_fd, struct atl_error *err);
 /* fd: from compute_ct_companion_fork(), or -1. If the caller closes it without this call, the companion
  * exits. */
 void compute_ct_companion_release(int fd, pid_t monitor);
 
 /* These fork the companions for features=mknod and host-managed DHCP, if the container needs them. */
-ATL_MUST_CHECK enum atl_code compute_ct_mknod_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
-                                                  struct atl_error *err);
+enum atl_code compute_ct_mknod_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
+                                    struct atl_error *err);
+enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd, struct atl_error *err);
 
 /* The whole life of the DHCPv6 client of an interface in this network namespace. */
-ATL_NORETURN void compute_ct_dhcp6_main(const char *interface);
+[[noreturn]] void compute_ct_dhcp6_main(const char *interface);
 
 /* Runs a command whose words contain no spaces. It splits the line in place. */
 bool compute_ct_run_line(char *line, struct atl_error *err);
@@ -65,18 +60,18 @@ int compute_ct_bridge_mtu(const char *bridge);
  * Creates the nodes of the devices below FOLDER/dev, and adds the rules for them and for the devices of
  * volumes with quotas to the container's settings. Call it after the volumes are mounted.
  */
-ATL_MUST_CHECK enum atl_code compute_ct_pass_devices(const Atoll__Lxc__V1__StartSpec *spec,
-                                                     struct lxc_container *container, struct atl_error *err);
+enum atl_code compute_ct_pass_devices(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container,
+                                      struct atl_error *err);
 
 /* Starts atoll-lxc-plug, which then works beside liblxc. *ret_pid stays 0 without ports. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_t *ret_pid,
-                                                    struct atl_error *err);
+enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_t *ret_pid,
+                                     struct atl_error *err);
 void compute_ct_end_child(pid_t pid);
 /* Copies the warnings of sdn-agent into the task's log. */
 void compute_ct_ports_log(struct atl_task *task, const Atoll__Lxc__V1__StartSpec *spec);
 /* Makes liblxc run the hook atoll-lxc-await before init, at the start and at each reboot. */
-ATL_MUST_CHECK enum atl_code compute_ct_add_ports(const Atoll__Lxc__V1__StartSpec *spec,
-                                                  struct lxc_container *container, struct atl_error *err);
+enum atl_code compute_ct_add_ports(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container,
+                                   struct atl_error *err);
 /* Returns true and sets the error if atoll-lxc-plug has failed the start. */
 bool compute_ct_ports_failed(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err);
 
@@ -91,7 +86,6 @@ void compute_ct_add_extras(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_con
 bool compute_ct_may_reboot(const char *folder);
 
 /* Changes a running container. The process is in other namespaces afterwards. */
-ATL_MUST_CHECK enum atl_code compute_ct_hotplug(const Atoll__Lxc__V1__HotplugSpec *spec,
-                                                struct atl_error *err);
+enum atl_code compute_ct_hotplug(const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err);
 
 #endif

@@ -27,7 +27,7 @@ static void clean_signals(void)
     (void)alarm(0);
 }
 
-ATL_NORETURN static void child_main(const Atoll__Lxc__V1__StartSpec *spec, int up)
+[[noreturn]] static void child_main(const Atoll__Lxc__V1__StartSpec *spec, int up)
 {
     struct atl_error error = {0};
     clean_signals();

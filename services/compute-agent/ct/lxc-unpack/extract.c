@@ -15,7 +15,7 @@
 
 constexpr int ENTRIES_MAX = 10000000;
 constexpr int TEMPLATE_FD = 4; /* keep_fd of compute_ct_sandbox_run() */
-, constexpr int OPEN_FOLDERS_MAX = 32;
+constexpr int OPEN_FOLDERS_MAX = 32;
 
 struct archive *compute_ct_archive_new(void)
 {

@@ -31,8 +31,7 @@ const char *compute_ct_entry_name(struct archive_entry *entry);
 /* Removes a file, or a folder with its content. Does not follow links. */
 void compute_ct_remove_tree(const char *path);
 /* Writes all entries of the archive to the root folder. */
-ATL_MUST_CHECK enum atl_code compute_ct_extract(struct compute_ct_unpack *unpack, struct archive *in,
-                                                struct atl_error *err);
+enum atl_code compute_ct_extract(struct compute_ct_unpack *unpack, struct archive *in, struct atl_error *err);
 
 /* True if the template is an OCI or Docker image. */
 bool compute_ct_template_is_image(void);

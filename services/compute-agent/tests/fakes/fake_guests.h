@@ -34,23 +34,21 @@ struct compute_fake {
 };
 
 /* For the agent: defines the range of generated guests and saves it for the workers. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_fakes_create(const char *folder, uint32_t first, uint32_t count,
-                                                  struct compute_fakes *ret_fakes, struct atl_error *err);
+enum atl_code compute_fakes_create(const char *folder, uint32_t first, uint32_t count,
+                                   struct compute_fakes *ret_fakes, struct atl_error *err);
 /* For a worker: loads the range that the agent saved. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_fakes_open(const char *folder, struct compute_fakes *ret_fakes,
-                                                struct atl_error *err);
+enum atl_code compute_fakes_open(const char *folder, struct compute_fakes *ret_fakes, struct atl_error *err);
 void compute_fakes_done(struct compute_fakes *fakes);
 
 /* An unknown guest has the state COMPUTE_STOPPED. */
 struct compute_fake compute_fakes_get(const struct compute_fakes *fakes, uint32_t vmid);
-ATL_MUST_CHECK enum atl_code compute_fakes_save(const struct compute_fakes *fakes,
-                                                const struct compute_fake *fake, struct atl_error *err);
+enum atl_code compute_fakes_save(const struct compute_fakes *fakes, const struct compute_fake *fake,
+                                 struct atl_error *err);
 /* Returns ATL_E_STATE if a fault is injected for this action and guest. */
-ATL_MUST_CHECK enum atl_code compute_fakes_fault(const struct compute_fakes *fakes, const char *action,
-                                                 uint32_t vmid, struct atl_error *err);
+enum atl_code compute_fakes_fault(const struct compute_fakes *fakes, const char *action, uint32_t vmid,
+                                  struct atl_error *err);
 /* Lists the guests that are not stopped, sorted by id, in the arena. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code compute_fakes_list(const struct compute_fakes *fakes, struct atl_arena *arena,
-                                                struct compute_fake **ret_rows, size_t *ret_count,
-                                                struct atl_error *err);
+enum atl_code compute_fakes_list(const struct compute_fakes *fakes, struct atl_arena *arena,
+                                 struct compute_fake **ret_rows, size_t *ret_count, struct atl_error *err);
 
 #endif

@@ -21,22 +21,21 @@ int64_t compute_host_iommu_group(const char *address);
 /* Returns the first address of "01:00.0;01:00.1" or "01:00" in full: "0000:01:00.0". */
 const char *compute_host_pci_first(const char *addresses, struct atl_arena *arena);
 /* Lists the full addresses. One without a function stands for all functions. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code compute_host_find_pci(const char *addresses, struct atl_arena *arena,
-                                                   const char **ret_list, struct atl_error *err);
+enum atl_code compute_host_find_pci(const char *addresses, struct atl_arena *arena, const char **ret_list,
+                                    struct atl_error *err);
 /*
  * Finds a USB device by id ("046d:c52b"), by port ("1-2"), or by both; the other is NULL. Returns
  * "BUS/DEVICE". Errors: ATL_E_ABSENT.
  */
-ATL_MUST_CHECK enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl_arena *arena,
-                                                   const char **ret_address, struct atl_error *err);
+enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl_arena *arena,
+                                    const char **ret_address, struct atl_error *err);
 /*
  * The same for the setting usbN, whose mapping is in `mappings`.
  * Errors: ATL_E_ABSENT the device is not plugged in; ATL_E_STATE the mapping or its entry is missing.
  */
-ATL_MUST_CHECK enum atl_code compute_host_find_usb_of(const Atoll__Qemu__V1__Usb *usb,
-                                                      const struct compute_catalog *mappings,
-                                                      const char *node, const char **ret_address,
-                                                      struct atl_error *err);
+enum atl_code compute_host_find_usb_of(const Atoll__Qemu__V1__Usb *usb,
+                                       const struct compute_catalog *mappings, const char *node,
+                                       const char **ret_address, struct atl_error *err);
 
 struct compute_usb_arrival {
     const char *name;    /* "usb0"; NULL ends a list */
@@ -52,9 +51,7 @@ uint64_t compute_host_hash_usb(void);
  * Checks that the hardware still matches an entry of a mapping. Returns the result of the two functions
  * above, or the folder. Errors: ATL_E_ABSENT; ATL_E_STATE another device is in its place.
  */
-ATL_MUST_CHECK enum atl_code compute_host_find_place(enum compute_catalog_kind kind,
-                                                     const struct compute_place *place,
-                                                     struct atl_arena *arena, const char **ret_found,
-                                                     struct atl_error *err);
+enum atl_code compute_host_find_place(enum compute_catalog_kind kind, const struct compute_place *place,
+                                      struct atl_arena *arena, const char **ret_found, struct atl_error *err);
 
 #endif

@@ -154,7 +154,7 @@ static void reply_cpus(const struct compute_hardware *hardware, struct atl_reque
                                          build_cpu(atl_arena_format(arena, "custom-%s", models.entries[i].id),
                                                    model.reported_model ?: "kvm64", arena));
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_flags(const struct compute_hardware *, struct atl_request *request, const char *help)
@@ -167,7 +167,7 @@ static void reply_flags(const struct compute_hardware *, struct atl_request *req
         pb_hardware_cpu_flag_set_name(flag, *name);
         pb_hardware_cpu_flags_reply_add_entry(&reply, arena, &capacity, flag);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void reply_machines(const struct compute_hardware *, struct atl_request *request, const char *help)
@@ -182,7 +182,7 @@ static void reply_machines(const struct compute_hardware *, struct atl_request *
         pb_hardware_machine_set_version(machine, strrchr(*name, '-') + 1);
         pb_hardware_machines_reply_add_entry(&reply, arena, &capacity, machine);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* `code: true`: lists only the custom models on which the user has a Mapping privilege. */
@@ -208,7 +208,7 @@ static void get_migration(struct compute_hardware *, struct atl_request *request
 {
     auto reply = pb_hardware_migration_reply();
     reply.has_dbus_vmstate = true; /* a live migration always takes the open connections along */
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(hardware_v1_Hardware, struct compute_hardware, .ListCpus = list_cpus,

@@ -166,7 +166,7 @@ static void reply_checked_list(struct atl_request *request, Atoll__Mapping__V1__
                 pb_mapping_mapping_add_checks(list->entry[k], arena, NULL, checks->entry[i]->problem);
         }
     }
-    atl_request_reply(request, &list->base);
+    (void)atl_request_reply(request, &list->base);
 }
 
 static void free_check(struct compute_job *job)
@@ -184,7 +184,7 @@ static void on_checked(struct compute_job *job)
     else if (op->list != NULL)
         reply_checked_list(op->request, op->list, &op->reply);
     else
-        atl_request_reply(op->request, &op->reply.base);
+        (void)atl_request_reply(op->request, &op->reply.base);
     free_check(job);
 }
 
@@ -264,7 +264,7 @@ static void list_mappings(struct compute_hardware *hardware, struct atl_request 
             pb_mapping_list_reply_add_entry(list, arena, &capacity,
                                             build_mapping(&catalog, &catalog.entries[i], digest));
     if (node == NULL || list->n_entry == 0) {
-        atl_request_reply(request, &list->base);
+        (void)atl_request_reply(request, &list->base);
     } else if (strcmp(node, hardware->compute->options.node) == 0 || strcmp(node, "localhost") == 0) {
         begin_check(hardware, request, catalog.kind, list);
     } else {
@@ -303,7 +303,7 @@ static void list_models(struct compute_hardware *hardware, struct atl_request *r
         if (compute_catalog_may_see(hardware->compute, request, catalog.kind, catalog.entries[i].id))
             pb_hardware_cpu_models_reply_add_entry(&list, arena, &capacity,
                                                    build_model(&catalog, &catalog.entries[i], digest));
-    atl_request_reply(request, &list.base);
+    (void)atl_request_reply(request, &list.base);
 }
 
 /* --- both --- */
@@ -323,9 +323,9 @@ static void get_entry(struct atl_request *request, const ProtobufCMessage *input
     if (entry == NULL)
         atl_request_fail(request, &error, NULL);
     else if (is_model)
-        atl_request_reply(request, &build_model(&catalog, entry, digest)->base);
+        (void)atl_request_reply(request, &build_model(&catalog, entry, digest)->base);
     else
-        atl_request_reply(request, &build_mapping(&catalog, entry, digest)->base);
+        (void)atl_request_reply(request, &build_mapping(&catalog, entry, digest)->base);
 }
 
 ATL_HANDLERS(mapping_v1_Mappings, struct compute_hardware, .Check = check_mappings, .ListPci = list_mappings,

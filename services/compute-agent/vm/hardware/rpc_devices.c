@@ -56,7 +56,7 @@ void compute_hardware_pci(struct compute_hardware *, struct atl_request *request
     ATL_BUF_AT_EXIT struct atl_buf database = {0};
     size_t capacity = 0;
     if (verbose) /* without the package pci.ids the devices have no names */
-        (void)!atl_fs_read("/usr/share/misc/pci.ids", PCI_IDS_MAX, NULL, &database, NULL);
+        (void)atl_fs_read("/usr/share/misc/pci.ids", PCI_IDS_MAX, NULL, &database, NULL);
     for (const char **address = compute_host_list(COMPUTE_PCI_DEVICES, arena); *address != NULL; address++) {
         Atoll__Hardware__V1__PciDevice *device = read_pci(*address, arena);
         if (device == NULL ||
@@ -66,7 +66,7 @@ void compute_hardware_pci(struct compute_hardware *, struct atl_request *request
             add_pci_details(device, database.data ?: "", arena);
         pb_hardware_pci_reply_add_entry(&reply, arena, &capacity, device);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 /* Adds the types of one device. The devices of a mapping add up. */
@@ -111,7 +111,7 @@ enum atl_code compute_hardware_mdev(struct compute_hardware *hardware, struct at
         add_mdev_types(&reply, found, arena);
     }
     if (err->code == ATL_OK)
-        atl_request_reply(request, &reply.base);
+        (void)atl_request_reply(request, &reply.base);
     else
         return err->code;
     return ATL_OK;
@@ -155,5 +155,5 @@ void compute_hardware_usb(struct compute_hardware *, struct atl_request *request
         if (device != NULL)
             pb_hardware_usb_reply_add_entry(&reply, arena, &capacity, device);
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }

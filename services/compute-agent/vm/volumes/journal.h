@@ -17,8 +17,8 @@ void compute_vm_journal_begin(struct compute_vm_task *worker, const struct compu
  * Writes a note, adds it to the journal for other nodes, and writes the file. worker->file must have no other
  * changes.
  */
-ATL_MUST_CHECK enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char *name,
-                                                     const char *text, struct atl_error *err);
+enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char *name, const char *text,
+                                      struct atl_error *err);
 
 /*
  * Returns the lock that outlasts the operation, or NULL. An unfinished restore keeps its lock. The note

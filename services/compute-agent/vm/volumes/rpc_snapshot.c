@@ -47,7 +47,7 @@ static void rpc_get_config(struct compute_vm_module *qemu, struct atl_request *r
     reply.state = settings->state;
     if (reply.config->cipassword != NULL)
         reply.config->cipassword = atl_arena_strdup(atl_request_arena(request), ATL_SECRET_MASK);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code rpc_update(struct compute_vm_module *qemu, struct atl_request *request,
@@ -81,7 +81,7 @@ static void rpc_snapshot(struct compute_vm_module *qemu, struct atl_request *req
         .qemu = qemu, .request = request, .type = "qmsnapshot", .vmid = in->vmid};
     if (compute_vm_prepare_operation(&start, "")) {
         const struct compute_snapshots snapshots = compute_file_snapshots(&start.file);
-        (void)!compute_snapshots_check_name(&snapshots, in->snapname, &start.error);
+        (void)compute_snapshots_check_name(&snapshots, in->snapname, &start.error);
         start.spec->operation->snapname = in->snapname;
         start.spec->operation->description = in->description;
         start.spec->operation->display_name = in->display_name;
@@ -131,8 +131,8 @@ static void rpc_rollback(struct compute_vm_module *qemu, struct atl_request *req
             !in->has_keep_firewall || in->keep_firewall;
         pb_qemu_work_set_for_good(start.spec,
                                   compute_guest_skips_bin(request, in->for_good) || in->keep_current);
-        (void)!compute_keep_current_plan(qemu->compute, request, in, &start.spec->keeps_current_as,
-                                         &start.error);
+        (void)compute_keep_current_plan(qemu->compute, request, in, &start.spec->keeps_current_as,
+                                        &start.error);
     }
     compute_vm_start_operation(&start);
 }
@@ -195,7 +195,7 @@ static void on_volumes(const struct atl_reply *answer, void *user)
         if (!node->associate && strcmp(node->node, own) != 0)
             reply.nodes[reply.n_nodes++] = atl_arena_strdup(arena, node->node);
     }
-    atl_request_reply(op->request, &reply.base);
+    (void)atl_request_reply(op->request, &reply.base);
 }
 
 static void rpc_feature(struct compute_vm_module *qemu, struct atl_request *request,

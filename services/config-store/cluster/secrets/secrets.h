@@ -25,12 +25,12 @@ void config_secrets_done(struct config_secrets *secrets);
 #define CONFIG_SECRETS_AT_EXIT ATL_CLEANUP(config_secrets_done)
 
 /* Generates a key for corosync. Errors: ATL_E_INTERNAL. */
-ATL_MUST_CHECK enum atl_code config_secrets_authkey(struct atl_buf *ret_key, struct atl_error *err);
+enum atl_code config_secrets_authkey(struct atl_buf *ret_key, struct atl_error *err);
 
 /* Get and set the last generation whose rotation this node has completed. Errors: ATL_E_IO. */
 uint64_t config_secrets_generation(const struct config_node_files *node_files);
-ATL_MUST_CHECK enum atl_code config_secrets_set_generation(const struct config_node_files *node_files,
-                                                           uint64_t generation, struct atl_error *err);
+enum atl_code config_secrets_set_generation(const struct config_node_files *node_files, uint64_t generation,
+                                            struct atl_error *err);
 /* Returns whether DIR/next holds this generation completely. */
 bool config_secrets_prepared(const struct config_node_files *node_files, uint64_t generation);
 
@@ -40,22 +40,20 @@ struct config_secrets_options {
     struct config_pki_subject subject; /* this node */
 };
 /* Creates a new generation in DIR/next. Errors: ATL_E_IO, ATL_E_INTERNAL. */
-ATL_MUST_CHECK enum atl_code config_secrets_create(const struct config_node_files *node_files,
-                                                   const struct config_secrets_options *options,
-                                                   struct atl_error *err);
+enum atl_code config_secrets_create(const struct config_node_files *node_files,
+                                    const struct config_secrets_options *options, struct atl_error *err);
 /* Saves secrets from another node in DIR/next. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_secrets_save_next(const struct config_node_files *node_files,
-                                                      const struct config_secrets *secrets,
-                                                      struct atl_error *err);
+enum atl_code config_secrets_save_next(const struct config_node_files *node_files,
+                                       const struct config_secrets *secrets, struct atl_error *err);
 /* Reads the current or the next secrets, without the node's certificate. Errors: ATL_E_IO, ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code config_secrets_read(const struct config_node_files *node_files, bool next,
-                                                 struct config_secrets *ret_secrets, struct atl_error *err);
+enum atl_code config_secrets_read(const struct config_node_files *node_files, bool next,
+                                  struct config_secrets *ret_secrets, struct atl_error *err);
 /*
  * Applies this phase and all earlier phases, using DIR/next. An interrupted call may be repeated. etcd must
  * restart after SPREAD and DROP; corosync must reload its key after USE and DROP.
  * Errors: ATL_E_IO, ATL_E_ABSENT.
  */
-ATL_MUST_CHECK enum atl_code config_secrets_apply(const struct config_node_files *node_files,
-                                                  enum config_rotation_phase phase, struct atl_error *err);
+enum atl_code config_secrets_apply(const struct config_node_files *node_files,
+                                   enum config_rotation_phase phase, struct atl_error *err);
 
 #endif

@@ -22,10 +22,9 @@ struct config_witness_options {
  * with the same token resumes the first.
  * Errors: ATL_E_INVALID the token; ATL_E_UNAVAILABLE, ATL_E_STATE from the node; ATL_E_DEADLINE; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code config_witness_join(const struct config_witness_options *options,
-                                                 const char *token_text, struct atl_error *err);
+enum atl_code config_witness_join(const struct config_witness_options *options, const char *token_text,
+                                  struct atl_error *err);
 /* Runs until SIGTERM or SIGINT. Errors: ATL_E_IO the state folder. */
-ATL_MUST_CHECK enum atl_code config_witness_serve(const struct config_witness_options *options,
-                                                  struct atl_error *err);
+enum atl_code config_witness_serve(const struct config_witness_options *options, struct atl_error *err);
 
 #endif

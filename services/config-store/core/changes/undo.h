@@ -23,31 +23,29 @@ struct config_undo {
 };
 
 /* Checks what the entry alone tells. Errors: ATL_E_STATE, with the reason. */
-ATL_MUST_CHECK enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Stored *stored,
-                                                    struct atl_error *err);
+enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Stored *stored, struct atl_error *err);
 /*
  * Fills in the call, for the files as the tree has them. The call carries their digest, if its method takes
  * one. Errors: ATL_E_STATE, with the reason.
  */
-ATL_MUST_CHECK enum atl_code config_undo_plan(struct config_undo *undo, const struct config_tree *tree,
-                                              struct atl_error *err);
+enum atl_code config_undo_plan(struct config_undo *undo, const struct config_tree *tree,
+                               struct atl_error *err);
 /* Checks a later entry of any object against the plan. Errors: ATL_E_STATE, with the reason. */
-ATL_MUST_CHECK enum atl_code config_undo_check_later(const struct config_undo *undo,
-                                                     const Atoll__Changes__V1__Stored *later,
-                                                     struct atl_error *err);
+enum atl_code config_undo_check_later(const struct config_undo *undo, const Atoll__Changes__V1__Stored *later,
+                                      struct atl_error *err);
 
 /* For the other files undo_*.c. */
 void config_undo_add(struct config_undo *undo, const char *name, const char *value);
-ATL_MUST_CHECK enum atl_code config_undo_plan_guest(struct config_undo *undo, const struct config_tree *tree,
-                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code config_undo_plan_rule(struct config_undo *undo, const struct config_tree *tree,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code config_undo_plan_options(struct config_undo *undo,
-                                                      const struct config_tree *tree, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code config_undo_plan_object(struct config_undo *undo, const struct config_tree *tree,
-                                                     struct atl_error *err);
+enum atl_code config_undo_plan_guest(struct config_undo *undo, const struct config_tree *tree,
+                                     struct atl_error *err);
+enum atl_code config_undo_plan_rule(struct config_undo *undo, const struct config_tree *tree,
+                                    struct atl_error *err);
+enum atl_code config_undo_plan_options(struct config_undo *undo, const struct config_tree *tree,
+                                       struct atl_error *err);
+enum atl_code config_undo_plan_object(struct config_undo *undo, const struct config_tree *tree,
+                                      struct atl_error *err);
 /* Adds the old values as parameters of undo->rpc, and names the new settings in `delete`. */
-ATL_MUST_CHECK enum atl_code config_undo_add_former_settings(struct config_undo *undo, struct atl_error *err);
+enum atl_code config_undo_add_former_settings(struct config_undo *undo, struct atl_error *err);
 bool config_undo_fits_one_grant(const Atoll__Changes__V1__Entry *entry);
 void config_undo_plan_permission(struct config_undo *undo);
 enum atl_code config_undo_fail_for_key(const char *key, struct atl_error *err);

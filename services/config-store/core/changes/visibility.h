@@ -25,8 +25,8 @@ enum config_visibility { CONFIG_CHANGE_HIDDEN, CONFIG_CHANGE_VISIBLE, CONFIG_CHA
 /* Returns whether the viewer has Sys.Syslog on /. */
 bool config_viewer_sees_deleted(struct config_viewer *viewer);
 /* Errors: ATL_E_INVALID unknown kind; ATL_E_DENIED the viewer may read no part of the object. */
-ATL_MUST_CHECK enum atl_code config_viewer_check_object(struct config_viewer *viewer, const char *object,
-                                                        struct atl_error *err);
+enum atl_code config_viewer_check_object(struct config_viewer *viewer, const char *object,
+                                         struct atl_error *err);
 enum config_visibility config_viewer_judge(struct config_viewer *viewer,
                                            const struct config_found_change *found);
 

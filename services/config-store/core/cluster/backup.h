@@ -15,8 +15,8 @@
 bool config_backup_covers(const char *path);
 
 /* Copies the files that a backup includes. The caller frees ret_tree. Errors: see config_tree_load(). */
-ATL_MUST_CHECK enum atl_code config_backup_select(const struct config_tree *tree,
-                                                  struct config_tree *ret_tree, struct atl_error *err);
+enum atl_code config_backup_select(const struct config_tree *tree, struct config_tree *ret_tree,
+                                   struct atl_error *err);
 
 struct config_restore {
     const struct config_tree *saved;
@@ -34,8 +34,8 @@ struct config_restore {
  * ret_tree must be zeroed. The caller frees it, also after an error.
  * Errors: ATL_E_STATE the backup has a newer format; those of config_tree_load() and config_tree_apply().
  */
-ATL_MUST_CHECK enum atl_code config_backup_merge(struct config_restore *restore, struct config_tree *ret_tree,
-                                                 struct atl_error *err);
+enum atl_code config_backup_merge(struct config_restore *restore, struct config_tree *ret_tree,
+                                  struct atl_error *err);
 
 /* Returns whether the files that a restore takes from the present tree have the same revisions in both trees.
  */

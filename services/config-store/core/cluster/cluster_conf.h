@@ -36,8 +36,8 @@ struct config_cluster_conf {
     char endpoints[1024];              /* etcd members, comma-separated, the local one first */
 };
 /* Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_cluster_conf_read(const char *text, struct config_cluster_conf *ret_conf,
-                                                      struct atl_error *err);
+enum atl_code config_cluster_conf_read(const char *text, struct config_cluster_conf *ret_conf,
+                                       struct atl_error *err);
 void config_cluster_conf_write(const struct config_cluster_conf *conf, struct atl_buf *out);
 
 /* Lists the etcd endpoints of all voting nodes: `node` first, the witness last. */
@@ -64,8 +64,8 @@ struct config_join_token {
     char secret[CONFIG_JOIN_SECRET_SIZE];
 };
 /* Errors: ATL_E_INVALID "token". */
-ATL_MUST_CHECK enum atl_code config_join_token_read(const char *text, struct config_join_token *ret_token,
-                                                    struct atl_error *err);
+enum atl_code config_join_token_read(const char *text, struct config_join_token *ret_token,
+                                     struct atl_error *err);
 void config_join_token_write(const struct config_join_token *token, struct atl_buf *out);
 
 #endif

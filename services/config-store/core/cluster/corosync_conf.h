@@ -40,8 +40,8 @@ struct config_corosync {
 };
 
 /* Errors: ATL_E_INVALID, with the line. */
-ATL_MUST_CHECK enum atl_code config_corosync_read(const char *text, size_t size, struct atl_arena *arena,
-                                                  struct config_corosync *ret_conf, struct atl_error *err);
+enum atl_code config_corosync_read(const char *text, size_t size, struct atl_arena *arena,
+                                   struct config_corosync *ret_conf, struct atl_error *err);
 
 /* Settings that only a node's local copy has. user: the unprivileged account that may query corosync. */
 struct config_corosync_local {
@@ -59,15 +59,13 @@ struct config_corosync_node *config_corosync_find(struct config_corosync *conf, 
  * Errors: ATL_E_EXISTS name, id or address in use; ATL_E_INVALID its links differ from the other nodes';
  * ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code config_corosync_add(struct config_corosync *conf,
-                                                 const struct config_corosync_node *node,
-                                                 struct atl_error *err);
+enum atl_code config_corosync_add(struct config_corosync *conf, const struct config_corosync_node *node,
+                                  struct atl_error *err);
 /*
  * Removes a node. Its vote, if any, passes to the first node without one.
  * Errors: ATL_E_ABSENT; ATL_E_STATE it is the last node.
  */
-ATL_MUST_CHECK enum atl_code config_corosync_remove(struct config_corosync *conf, const char *name,
-                                                    struct atl_error *err);
+enum atl_code config_corosync_remove(struct config_corosync *conf, const char *name, struct atl_error *err);
 
 /*
  * Returns whether a witness is useful: an even number of nodes have one vote each, so that the witness makes

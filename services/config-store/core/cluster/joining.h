@@ -16,8 +16,7 @@
  * Errors: ATL_E_EXISTS something that the node's guests or jobs need differs in the cluster, or is missing
  * there. The text names these things.
  */
-ATL_MUST_CHECK enum atl_code config_joining_plan(const struct config_tree *own,
-                                                 const struct config_tree *cluster, const char *node,
-                                                 struct config_ops *ops, struct atl_error *err);
+enum atl_code config_joining_plan(const struct config_tree *own, const struct config_tree *cluster,
+                                  const char *node, struct config_ops *ops, struct atl_error *err);
 
 #endif

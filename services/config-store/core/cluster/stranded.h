@@ -17,23 +17,21 @@ struct config_stranded {
 };
 
 /* Errors: ATL_E_ABSENT, ATL_E_INVALID "target", ATL_E_STATE if the guest may be running. */
-ATL_MUST_CHECK enum atl_code config_stranded_move(const struct config_stranded *guest, const char *target,
-                                                  struct atl_arena *arena, struct config_op *ret_op,
-                                                  struct atl_error *err);
+enum atl_code config_stranded_move(const struct config_stranded *guest, const char *target,
+                                   struct atl_arena *arena, struct config_op *ret_op, struct atl_error *err);
 
 /* A template never runs, so it may leave a silent node. Errors: ATL_E_STATE it is none, or its node answers.
  */
-ATL_MUST_CHECK enum atl_code config_stranded_check_template(const struct config_stranded *guest,
-                                                            struct atl_arena *arena, struct atl_error *err);
+enum atl_code config_stranded_check_template(const struct config_stranded *guest, struct atl_arena *arena,
+                                             struct atl_error *err);
 
 /* Errors: ATL_E_ABSENT, ATL_E_STATE if its node is a member, the guest is an HA resource, or it is protected
  * and force is false. */
-ATL_MUST_CHECK enum atl_code config_stranded_forget(const struct config_stranded *guest, bool force,
-                                                    struct atl_arena *arena, struct config_op *ret_op,
-                                                    struct atl_error *err);
+enum atl_code config_stranded_forget(const struct config_stranded *guest, bool force, struct atl_arena *arena,
+                                     struct config_op *ret_op, struct atl_error *err);
 
 /* Checks that the guest's file may leave its folder in /etc/pve. Errors: ATL_E_STATE. */
-ATL_MUST_CHECK enum atl_code config_stranded_release(const struct config_stranded *guest,
-                                                     struct atl_arena *arena, struct atl_error *err);
+enum atl_code config_stranded_release(const struct config_stranded *guest, struct atl_arena *arena,
+                                      struct atl_error *err);
 
 #endif

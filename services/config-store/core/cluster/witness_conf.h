@@ -17,8 +17,8 @@ struct config_witness_conf {
     char token_id[CONFIG_JOIN_ID + 1];   /* id of its join token, not secret; "": unknown */
 };
 /* Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_witness_conf_read(const char *text, struct config_witness_conf *ret_conf,
-                                                      struct atl_error *err);
+enum atl_code config_witness_conf_read(const char *text, struct config_witness_conf *ret_conf,
+                                       struct atl_error *err);
 void config_witness_conf_write(const struct config_witness_conf *conf, struct atl_buf *out);
 
 /* Returns gateway i, modulo their number. Errors: ATL_E_INVALID the entry is missing or malformed. */
@@ -26,8 +26,7 @@ struct config_gateway {
     char endpoint[CONFIG_ADDRESS_SIZE + 8];
     char fingerprint[CONFIG_FINGERPRINT_SIZE];
 };
-ATL_MUST_CHECK enum atl_code config_witness_gateway(const struct config_witness_conf *conf, size_t i,
-                                                    struct config_gateway *ret_gateway,
-                                                    struct atl_error *err);
+enum atl_code config_witness_gateway(const struct config_witness_conf *conf, size_t i,
+                                     struct config_gateway *ret_gateway, struct atl_error *err);
 
 #endif

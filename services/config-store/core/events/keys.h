@@ -39,11 +39,11 @@ void config_event_keys_write(const struct config_event_keys *keys, struct atl_bu
 const struct config_event_key *config_event_keys_find(const struct config_event_keys *keys,
                                                       const char *public_key);
 /* Borrows the texts. Errors: ATL_E_INVALID the public key; ATL_E_EXISTS the name or the key; ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code config_event_keys_add(struct config_event_keys *keys,
-                                                   const struct config_event_key *key, struct atl_error *err);
+enum atl_code config_event_keys_add(struct config_event_keys *keys, const struct config_event_key *key,
+                                    struct atl_error *err);
 /* Removing the last key also removes the server's secret. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code config_event_keys_remove(struct config_event_keys *keys, const char *name,
-                                                      struct atl_error *err);
+enum atl_code config_event_keys_remove(struct config_event_keys *keys, const char *name,
+                                       struct atl_error *err);
 /* Returns true if every connection that `before` has accepted is still valid. */
 bool config_event_keys_cover(const struct config_event_keys *keys, const struct config_event_keys *before);
 

@@ -25,8 +25,7 @@ enum config_administrators config_administrators_of(const struct atl_acl *acl,
                                                     const struct config_login_facts *facts);
 
 /* Errors: ATL_E_STATE the change removes the last administrator, or the last one who never expires. */
-ATL_MUST_CHECK enum atl_code config_administrators_check(enum config_administrators before,
-                                                         enum config_administrators after,
-                                                         struct atl_error *err);
+enum atl_code config_administrators_check(enum config_administrators before, enum config_administrators after,
+                                          struct atl_error *err);
 
 #endif

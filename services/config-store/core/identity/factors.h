@@ -40,9 +40,9 @@ bool config_factors_totp_locked(const Atoll__Access__V1__StoredFactors *factors)
 Atoll__Access__V1__StoredFactor *config_factors_find(const Atoll__Access__V1__StoredFactors *factors,
                                                      const char *id);
 /* Borrows the factor. Errors: ATL_E_INVALID too many; ATL_E_EXISTS the same secret, key or id. */
-ATL_MUST_CHECK enum atl_code config_factors_add(Atoll__Access__V1__StoredFactors *factors,
-                                                Atoll__Access__V1__StoredFactor *factor,
-                                                struct atl_arena *arena, struct atl_error *err);
+enum atl_code config_factors_add(Atoll__Access__V1__StoredFactors *factors,
+                                 Atoll__Access__V1__StoredFactor *factor, struct atl_arena *arena,
+                                 struct atl_error *err);
 void config_factors_remove(Atoll__Access__V1__StoredFactors *factors, const char *id);
 /* Forgets the wrong answers. Returns whether anything was locked. */
 bool config_factors_unlock(Atoll__Access__V1__StoredFactors *factors, int64_t now);
@@ -67,7 +67,7 @@ struct config_answer {
  * reveals the result.
  * Errors: ATL_E_UNAUTHENTICATED the answer is wrong; ATL_E_STATE locked, and nothing has changed.
  */
-ATL_MUST_CHECK enum atl_code config_factors_answer(Atoll__Access__V1__StoredFactors *factors,
-                                                   const struct config_answer *answer, struct atl_error *err);
+enum atl_code config_factors_answer(Atoll__Access__V1__StoredFactors *factors,
+                                    const struct config_answer *answer, struct atl_error *err);
 
 #endif

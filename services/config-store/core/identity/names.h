@@ -9,9 +9,9 @@
 bool config_name_has_dots(const char *name);
 
 /* For groups, roles and pools. Errors: ATL_E_INVALID, naming the field. */
-ATL_MUST_CHECK enum atl_code config_name_check(const char *field, const char *name, struct atl_error *err);
+enum atl_code config_name_check(const char *field, const char *name, struct atl_error *err);
 
 /* Does not check that the realm exists. Errors: ATL_E_INVALID, naming "userid". */
-ATL_MUST_CHECK enum atl_code config_name_check_user(const char *id, struct atl_error *err);
+enum atl_code config_name_check_user(const char *id, struct atl_error *err);
 
 #endif

@@ -42,11 +42,10 @@ struct config_openid_account {
 };
 
 /* Checks the claims of the ID token and of userinfo, and reads the account. Errors: ATL_E_UNAUTHENTICATED. */
-ATL_MUST_CHECK enum atl_code config_openid_read_account(const struct config_openid *login,
-                                                        const Atoll__Access__V1__ServerSettings *server,
-                                                        const Atoll__Access__V1__HelperReply *reply,
-                                                        struct config_openid_account *ret_account,
-                                                        struct atl_error *err);
+enum atl_code config_openid_read_account(const struct config_openid *login,
+                                         const Atoll__Access__V1__ServerSettings *server,
+                                         const Atoll__Access__V1__HelperReply *reply,
+                                         struct config_openid_account *ret_account, struct atl_error *err);
 
 /* Creates the user and sets its groups, as far as the realm asks for it. Returns whether the acl changed. */
 bool config_openid_apply(const struct config_openid_account *account, const struct atl_objects *realms,

@@ -52,8 +52,7 @@ struct config_guest_change {
  * *ret_grows if a pool grows within a limit.
  * Errors: ATL_E_LIMIT, naming the pool, the limit and the amounts.
  */
-ATL_MUST_CHECK enum atl_code config_pools_check(const struct config_pools *pools,
-                                                const struct config_guest_change *changes, size_t count,
-                                                bool *ret_grows, struct atl_error *err);
+enum atl_code config_pools_check(const struct config_pools *pools, const struct config_guest_change *changes,
+                                 size_t count, bool *ret_grows, struct atl_error *err);
 
 #endif

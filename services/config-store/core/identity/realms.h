@@ -28,8 +28,7 @@ Atoll__Access__V1__Realm *config_realms_at(const struct atl_objects *realms, siz
 Atoll__Access__V1__Realm *config_realms_find(const struct atl_objects *realms, const char *name);
 
 /* Checks a realm from a file that a person may have written. Errors: ATL_E_INVALID, naming the setting. */
-ATL_MUST_CHECK enum atl_code config_realm_check_complete(const Atoll__Access__V1__Realm *realm,
-                                                         struct atl_error *err);
+enum atl_code config_realm_check_complete(const Atoll__Access__V1__Realm *realm, struct atl_error *err);
 
 bool config_realm_is_builtin(const Atoll__Access__V1__Realm *realm);
 bool config_realm_is_directory(const Atoll__Access__V1__Realm *realm); /* ldap or ad */

@@ -14,19 +14,18 @@ bool config_rights_locked_out(const struct atl_acl *acl, const char *user, int64
 bool config_rights_grants_all(struct atl_subject *caller, const char *path);
 
 /* Checks that the caller may change rules on the path at all. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code config_rights_check_path(struct atl_subject *caller, const char *path,
-                                                      struct atl_error *err);
+enum atl_code config_rights_check_path(struct atl_subject *caller, const char *path, struct atl_error *err);
 
 /* Checks that the caller may grant or revoke the rule's role. Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code config_rights_check_rule(struct atl_subject *caller, const struct atl_rule *rule,
-                                                      struct atl_error *err);
+enum atl_code config_rights_check_rule(struct atl_subject *caller, const struct atl_rule *rule,
+                                       struct atl_error *err);
 
 /*
  * Checks that the user, enabled or not, has no privilege on any path that the caller lacks there. Only
  * root@pam passes for root@pam. Errors: ATL_E_DENIED, naming a path and a privilege.
  */
-ATL_MUST_CHECK enum atl_code config_rights_check_account(struct atl_subject *caller, const char *user,
-                                                         struct atl_error *err);
+enum atl_code config_rights_check_account(struct atl_subject *caller, const char *user,
+                                          struct atl_error *err);
 
 /*
  * Compares the caller's acl with a changed, indexed one: rules, roles and group members. Where the caller
@@ -34,19 +33,19 @@ ATL_MUST_CHECK enum atl_code config_rights_check_account(struct atl_subject *cal
  * covers the removal of a restricting rule.
  * Errors: ATL_E_DENIED, also if the change affects too many users to check.
  */
-ATL_MUST_CHECK enum atl_code config_rights_check_change(struct atl_subject *caller,
-                                                        const struct atl_acl *after, struct atl_error *err);
+enum atl_code config_rights_check_change(struct atl_subject *caller, const struct atl_acl *after,
+                                         struct atl_error *err);
 
 /* Checks that the caller gains nothing on a guest or storage by adding it to a pool. Both are given as paths.
  * Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code config_rights_check_member(struct atl_subject *caller, const char *pool,
-                                                        const char *member, struct atl_error *err);
+enum atl_code config_rights_check_member(struct atl_subject *caller, const char *pool, const char *member,
+                                         struct atl_error *err);
 
 /*
  * Checks a token that the caller creates or changes. A token must not escape its own limits through a token
  * of the same user. own is the calling token before the change. Errors: ATL_E_DENIED.
  */
-ATL_MUST_CHECK enum atl_code config_rights_check_token(const struct atl_token *own,
-                                                       const struct atl_token *token, struct atl_error *err);
+enum atl_code config_rights_check_token(const struct atl_token *own, const struct atl_token *token,
+                                        struct atl_error *err);
 
 #endif

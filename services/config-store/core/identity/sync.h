@@ -9,11 +9,9 @@
  * Completes the options of a request or job, which may be NULL, with the realm's defaults.
  * Errors: ATL_E_INVALID the realm has no directory, or neither gives a scope.
  */
-ATL_MUST_CHECK enum atl_code config_sync_options(const Atoll__Access__V1__Realm *realm,
-                                                 const Atoll__Access__V1__SyncOptions *given,
-                                                 struct atl_arena *arena,
-                                                 Atoll__Access__V1__SyncOptions **ret_options,
-                                                 struct atl_error *err);
+enum atl_code config_sync_options(const Atoll__Access__V1__Realm *realm,
+                                  const Atoll__Access__V1__SyncOptions *given, struct atl_arena *arena,
+                                  Atoll__Access__V1__SyncOptions **ret_options, struct atl_error *err);
 /* Translates Proxmox VE's options full and purge into a value of remove-vanished. */
 char *config_sync_older_options(bool full, bool purge, struct atl_arena *arena);
 

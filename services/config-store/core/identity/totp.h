@@ -15,7 +15,7 @@ char *config_totp_uri(const char *user, const uint8_t random[CONFIG_TOTP_SECRET_
  * Checks a code against the current time step and its two neighbours, and returns the step that matches.
  * Errors: ATL_E_INVALID, for the field "totp" if the URI is malformed and for "value" if the code is wrong.
  */
-ATL_MUST_CHECK enum atl_code config_totp_check(const char *uri, const char *code, int64_t now,
-                                               uint64_t *ret_step, struct atl_error *err);
+enum atl_code config_totp_check(const char *uri, const char *code, int64_t now, uint64_t *ret_step,
+                                struct atl_error *err);
 
 #endif

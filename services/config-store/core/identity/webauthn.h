@@ -21,9 +21,8 @@ struct config_ceremony {
 };
 
 /* Reads the option `webauthn` of datacenter.cfg. Errors: ATL_E_STATE it is not set. */
-ATL_MUST_CHECK enum atl_code config_ceremony_init(struct config_ceremony *ceremony, const char *datacenter,
-                                                  size_t size, struct atl_arena *arena,
-                                                  struct atl_error *err);
+enum atl_code config_ceremony_init(struct config_ceremony *ceremony, const char *datacenter, size_t size,
+                                   struct atl_arena *arena, struct atl_error *err);
 
 /* These two return the argument of navigator.credentials.create() and get(). */
 char *config_webauthn_create_options(const struct config_ceremony *ceremony, const char *user,
@@ -36,9 +35,8 @@ char *config_webauthn_get_options(const struct config_ceremony *ceremony,
  * NULL for a registration.
  * Errors: ATL_E_INVALID for the field "value".
  */
-ATL_MUST_CHECK enum atl_code config_webauthn_read(const struct config_ceremony *ceremony, const char *answer,
-                                                  const Atoll__Access__V1__StoredFactors *factors,
-                                                  Atoll__Access__V1__KeyProof **ret_proof,
-                                                  struct atl_error *err);
+enum atl_code config_webauthn_read(const struct config_ceremony *ceremony, const char *answer,
+                                   const Atoll__Access__V1__StoredFactors *factors,
+                                   Atoll__Access__V1__KeyProof **ret_proof, struct atl_error *err);
 
 #endif

@@ -17,12 +17,10 @@ struct config_otlp_pairs {
  * These two read a JSON object in base64, which may be NULL. Numbers and booleans become texts.
  * Errors: ATL_E_INVALID; the message shows no value.
  */
-ATL_MUST_CHECK enum atl_code config_otlp_read_attributes(const char *base64, struct atl_arena *arena,
-                                                         struct config_otlp_pairs *ret_pairs,
-                                                         struct atl_error *err);
-ATL_MUST_CHECK enum atl_code config_otlp_read_headers(const char *base64, struct atl_arena *arena,
-                                                      struct config_otlp_pairs *ret_pairs,
-                                                      struct atl_error *err);
+enum atl_code config_otlp_read_attributes(const char *base64, struct atl_arena *arena,
+                                          struct config_otlp_pairs *ret_pairs, struct atl_error *err);
+enum atl_code config_otlp_read_headers(const char *base64, struct atl_arena *arena,
+                                       struct config_otlp_pairs *ret_pairs, struct atl_error *err);
 
 /* Appends one line for each object of a node. time: seconds since 1970. */
 void config_otlp_write(struct config_samples *samples, const struct config_otlp_pairs *attributes,

@@ -14,8 +14,8 @@
 uint32_t config_format_of(const struct config_tree *tree);
 
 /* Errors: ATL_E_STATE the format of the tree is newer than `known`; the text begins with `subject`. */
-ATL_MUST_CHECK enum atl_code config_format_check(const struct config_tree *tree, uint32_t known,
-                                                 const char *subject, struct atl_error *err);
+enum atl_code config_format_check(const struct config_tree *tree, uint32_t known, const char *subject,
+                                  struct atl_error *err);
 
 /* Adds the write that marks a tree with a format. */
 void config_format_put(struct config_ops *ops, uint32_t format);
@@ -35,9 +35,8 @@ const char *config_migration_plan(const struct config_tree *tree, uint32_t targe
 constexpr int CONFIG_MIGRATION_STEPS_MAX = 100000;
 
 /* Migrates a tree that no backend holds. Errors: ATL_E_STATE, and those of config_tree_apply(). */
-ATL_MUST_CHECK enum atl_code config_migrate_tree(struct config_tree *tree, uint32_t target,
-                                                 void (*fill_random)(void *bytes, size_t size),
-                                                 struct atl_error *err);
+enum atl_code config_migrate_tree(struct config_tree *tree, uint32_t target,
+                                  void (*fill_random)(void *bytes, size_t size), struct atl_error *err);
 
 /* The migrations. Each one may stop after CONFIG_TXN_OPS_MAX changes, because it is called again. */
 typedef void config_migration_fn(const struct config_tree *tree, struct config_ops *ops);

@@ -12,8 +12,7 @@
  * now_ms   wall clock
  * Errors: ATL_E_STATE a guest may run; ATL_E_DENIED an import, or corosync.conf; ATL_E_INVALID corosync.conf.
  */
-ATL_MUST_CHECK enum atl_code config_mount_guard(const struct config_stranded *cluster, int64_t now_ms,
-                                                struct config_txn *txn, struct atl_arena *arena,
-                                                struct atl_error *err);
+enum atl_code config_mount_guard(const struct config_stranded *cluster, int64_t now_ms,
+                                 struct config_txn *txn, struct atl_arena *arena, struct atl_error *err);
 
 #endif

@@ -19,8 +19,7 @@ void config_backup_keys_carry(const struct config_tree *from, const struct confi
  * The new operations live in the arena.
  * Errors: ATL_E_DENIED the transaction would change a key in the keyring.
  */
-ATL_MUST_CHECK enum atl_code config_txn_keep_backup_keys(const struct config_tree *tree,
-                                                         struct config_txn *txn, struct atl_arena *arena,
-                                                         struct atl_error *err);
+enum atl_code config_txn_keep_backup_keys(const struct config_tree *tree, struct config_txn *txn,
+                                          struct atl_arena *arena, struct atl_error *err);
 
 #endif

@@ -26,9 +26,9 @@ Atoll__Cluster__V1__OptionObjects *config_datacenter_objects(const Atoll__Cluste
  * version does not know.
  * Errors: ATL_E_INVALID, with the parameters in `errors`; ATL_E_CONFLICT wrong digest; ATL_E_UNIMPLEMENTED.
  */
-ATL_MUST_CHECK enum atl_code config_datacenter_change(const char *text, size_t size,
-                                                      const Atoll__Cluster__V1__SetOptionsRequest *params,
-                                                      struct atl_arena *arena, struct atl_buf *out,
-                                                      struct atl_errors *errors, struct atl_error *err);
+enum atl_code config_datacenter_change(const char *text, size_t size,
+                                       const Atoll__Cluster__V1__SetOptionsRequest *params,
+                                       struct atl_arena *arena, struct atl_buf *out,
+                                       struct atl_errors *errors, struct atl_error *err);
 
 #endif

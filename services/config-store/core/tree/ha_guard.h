@@ -20,8 +20,8 @@ struct config_ha_guarded {
  * Errors: ATL_E_STATE one of the nodes is fenced, or a guest that may run would move to a node without a lock
  * or a running watchdog; ATL_E_LIMIT too many compares.
  */
-ATL_MUST_CHECK enum atl_code config_ha_guard(const struct config_tree *tree, const struct config_txn *txn,
-                                             struct atl_arena *arena, struct config_ha_guarded *ret_guarded,
-                                             struct atl_error *err);
+enum atl_code config_ha_guard(const struct config_tree *tree, const struct config_txn *txn,
+                              struct atl_arena *arena, struct config_ha_guarded *ret_guarded,
+                              struct atl_error *err);
 
 #endif

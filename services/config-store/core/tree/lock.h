@@ -25,7 +25,7 @@ struct config_lock_plan {
 };
 
 /* A name has 1 to 96 letters, digits, '.', '_' and '-'. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_lock_check(const char *name, const char *owner, struct atl_error *err);
+enum atl_code config_lock_check(const char *name, const char *owner, struct atl_error *err);
 
 /* True if the lock has an owner and has not expired. now_ms: wall clock. */
 bool config_lock_is_held(const struct config_tree *tree, const char *name, int64_t now_ms,

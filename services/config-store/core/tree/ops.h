@@ -21,8 +21,7 @@ void config_ops_delete(struct config_ops *ops, const char *path);
 struct config_txn config_ops_txn(const struct config_ops *ops, size_t from);
 
 /* Applies all operations to a tree that no backend holds. Errors: see config_tree_apply(). */
-ATL_MUST_CHECK enum atl_code config_ops_apply(const struct config_ops *ops, struct config_tree *tree,
-                                              struct atl_error *err);
+enum atl_code config_ops_apply(const struct config_ops *ops, struct config_tree *tree, struct atl_error *err);
 
 /* Returns a compare that holds until the file changes. It borrows the path. */
 struct config_compare config_tree_unchanged(const struct config_tree *tree, const char *path);

@@ -10,12 +10,11 @@
  * requested_id is not 0, returns that id if it is free.
  * Errors: ATL_E_EXISTS "VM 100 already exists"; ATL_E_LIMIT no id is free.
  */
-ATL_MUST_CHECK enum atl_code config_next_id(const struct config_tree *tree, uint32_t requested_id,
-                                            uint32_t *ret_vmid, struct atl_error *err);
+enum atl_code config_next_id(const struct config_tree *tree, uint32_t requested_id, uint32_t *ret_vmid,
+                             struct atl_error *err);
 /* The same without a requested id. It also skips the ids in `taken`. */
-ATL_MUST_CHECK enum atl_code config_next_id_except(const struct config_tree *tree,
-                                                   const struct atl_list *taken, uint32_t *ret_vmid,
-                                                   struct atl_error *err);
+enum atl_code config_next_id_except(const struct config_tree *tree, const struct atl_list *taken,
+                                    uint32_t *ret_vmid, struct atl_error *err);
 
 /*
  * Finds `key: value` in a text that Atoll wrote, such as the output of atl_file_plain(). Stops at the first

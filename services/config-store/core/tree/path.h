@@ -15,7 +15,7 @@ constexpr int CONFIG_NODE_MAX = 63;
  * characters and is not "." or "..". nodes/NODE/qemu-server and nodes/NODE/lxc may hold only ID.conf.
  * Errors: ATL_E_INVALID, naming "path".
  */
-ATL_MUST_CHECK enum atl_code config_path_check(const char *path, struct atl_error *err);
+enum atl_code config_path_check(const char *path, struct atl_error *err);
 
 enum config_guest_type { CONFIG_NO_GUEST, CONFIG_QEMU, CONFIG_LXC };
 

@@ -48,9 +48,8 @@ struct config_plan {
  * ret_plan  set on success; has no changes if the transaction has none
  * Errors: see config_tree_apply().
  */
-ATL_MUST_CHECK enum atl_code config_plan_build(struct config_tree *tree, const struct config_txn *txn,
-                                               struct atl_arena *arena, struct config_plan *ret_plan,
-                                               struct atl_error *err);
+enum atl_code config_plan_build(struct config_tree *tree, const struct config_txn *txn,
+                                struct atl_arena *arena, struct config_plan *ret_plan, struct atl_error *err);
 
 /* Makes a deep copy of a transaction that has to wait. */
 void config_txn_copy(const struct config_txn *txn, struct atl_arena *arena, struct config_txn *ret_txn);

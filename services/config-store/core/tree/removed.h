@@ -26,6 +26,6 @@ struct config_removal {
  * configuration has it. sdn-agent guards the objects of the firewall itself.
  * Errors: ATL_E_STATE an object is in use; ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code config_removal_complete(struct config_removal *removal, struct atl_error *err);
+enum atl_code config_removal_complete(struct config_removal *removal, struct atl_error *err);
 
 #endif

@@ -10,7 +10,7 @@
 constexpr int CONFIG_REPLY_CACHE_ID_SIZE = 16;
 constexpr int CONFIG_REPLY_CACHE_MAX = 262144;
 constexpr int CONFIG_REPLY_CACHE_LIFE = 600; /* seconds */
-, constexpr int CONFIG_REPLY_CACHE_SLACK = 60;
+constexpr int CONFIG_REPLY_CACHE_SLACK = 60;
 
 struct config_reply_cache_entry {
     struct config_reply_cache_entry *next_same; /* next in the same bucket */

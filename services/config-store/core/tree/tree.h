@@ -92,8 +92,8 @@ void config_tree_done(struct config_tree *tree);
  * Adds a file that the backend loaded. Rejects invalid paths and duplicate guest ids.
  * Errors: ATL_E_INVALID, ATL_E_EXISTS, ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code config_tree_load(struct config_tree *tree, const char *path, const void *bytes,
-                                              size_t size, uint64_t number, struct atl_error *err);
+enum atl_code config_tree_load(struct config_tree *tree, const char *path, const void *bytes, size_t size,
+                               uint64_t number, struct atl_error *err);
 
 /*
  * A change that a shared backend has committed. It is applied without checks and added to the batch.
@@ -122,8 +122,8 @@ size_t config_tree_seek(const struct config_tree *tree, const char *path);
  * Errors: ATL_E_CONFLICT a compare failed; ATL_E_EXISTS guest id or target in use; ATL_E_ABSENT no file to
  * delete or rename; ATL_E_INVALID path; ATL_E_LIMIT sizes.
  */
-ATL_MUST_CHECK enum atl_code config_tree_apply(struct config_tree *tree, const struct config_txn *txn,
-                                               struct config_batch *batch, struct atl_error *err);
+enum atl_code config_tree_apply(struct config_tree *tree, const struct config_txn *txn,
+                                struct config_batch *batch, struct atl_error *err);
 
 /* Call it when the batch is on disk. Frees the replaced files and empties the batch. */
 void config_batch_commit(struct config_batch *batch);

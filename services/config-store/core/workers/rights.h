@@ -18,11 +18,11 @@ struct config_worker_facts {
 };
 
 /* Errors: ATL_E_DENIED. */
-ATL_MUST_CHECK enum atl_code config_worker_check_call(const struct config_worker_facts *facts,
-                                                      const Atoll__Store__V1__WorkerCall *call,
-                                                      const struct atl_rpc *rpc, struct atl_error *err);
+enum atl_code config_worker_check_call(const struct config_worker_facts *facts,
+                                       const Atoll__Store__V1__WorkerCall *call, const struct atl_rpc *rpc,
+                                       struct atl_error *err);
 /* Judges a new text of fleets.cfg. Errors: ATL_E_DENIED it has an owner as whom the worker may not act. */
-ATL_MUST_CHECK enum atl_code config_worker_check_owners(const struct config_worker_facts *facts,
-                                                        const char *text, size_t size, struct atl_error *err);
+enum atl_code config_worker_check_owners(const struct config_worker_facts *facts, const char *text,
+                                         size_t size, struct atl_error *err);
 
 #endif

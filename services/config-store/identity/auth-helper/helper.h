@@ -32,8 +32,7 @@ config_auth_job_fn config_key_verify;
  * Verifies the signature of a token with a JSON Web Key Set, and returns its payload in the arena. Accepts
  * only algorithms with public keys. Errors: ATL_E_UNAUTHENTICATED.
  */
-ATL_MUST_CHECK enum atl_code config_token_verify(const char *token, const char *key_set,
-                                                 struct atl_arena *arena, char **ret_claims,
-                                                 struct atl_error *err);
+enum atl_code config_token_verify(const char *token, const char *key_set, struct atl_arena *arena,
+                                  char **ret_claims, struct atl_error *err);
 
 #endif

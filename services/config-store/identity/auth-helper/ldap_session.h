@@ -14,14 +14,14 @@ struct config_ldap {
 };
 
 /* Runs the work on server1, and again on server2 if the first is unavailable. Each step has a timeout. */
-ATL_MUST_CHECK enum atl_code config_ldap_run(const struct config_auth_job *job,
-                                             enum atl_code (*work)(struct config_ldap *, struct atl_error *),
-                                             struct atl_error *err);
+enum atl_code config_ldap_run(const struct config_auth_job *job,
+                              enum atl_code (*work)(struct config_ldap *, struct atl_error *),
+                              struct atl_error *err);
 
 /* Returns a result code of LDAP. */
 int config_ldap_bind(struct config_ldap *ldap, const char *name, const char *password);
 /* Binds as bind_dn, or anonymously. */
-ATL_MUST_CHECK enum atl_code config_ldap_bind_reader(struct config_ldap *ldap, struct atl_error *err);
+enum atl_code config_ldap_bind_reader(struct config_ldap *ldap, struct atl_error *err);
 bool config_ldap_demands_tls(int result);
 /* Converts a result code of LDAP. field: the setting that may be at fault, or NULL. */
 enum atl_code config_ldap_fail(const struct config_ldap *ldap, int result, const char *field,
@@ -42,8 +42,7 @@ struct config_ldap_search {
     void *user;
 };
 /* Searches a subtree page by page. Fails unless the server has sent all entries. */
-ATL_MUST_CHECK enum atl_code config_ldap_search(struct config_ldap *ldap,
-                                                const struct config_ldap_search *search,
-                                                struct atl_error *err);
+enum atl_code config_ldap_search(struct config_ldap *ldap, const struct config_ldap_search *search,
+                                 struct atl_error *err);
 
 #endif

@@ -22,13 +22,12 @@ struct config_rrd_query {
  * Stores a batch, which it modifies, and removes the files of objects that no longer exist. A failure of one
  * file does not stop the others. Errors: ATL_E_IO; ATL_E_LIMIT too little space for a new file.
  */
-ATL_MUST_CHECK enum atl_code config_rrd_write(char *batch, struct config_rrd_clock clock,
-                                              struct atl_error *err);
+enum atl_code config_rrd_write(char *batch, struct config_rrd_clock clock, struct atl_error *err);
 /* Appends all rows of the time frame. They have no values if the file is missing. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_rrd_read(const struct config_rrd_query *query, struct atl_buf *out,
-                                             struct atl_error *err);
+enum atl_code config_rrd_read(const struct config_rrd_query *query, struct atl_buf *out,
+                              struct atl_error *err);
 /* Appends a PNG image. Errors: ATL_E_INVALID, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_rrd_graph(const struct config_rrd_query *query, struct atl_buf *out,
-                                              struct atl_error *err);
+enum atl_code config_rrd_graph(const struct config_rrd_query *query, struct atl_buf *out,
+                               struct atl_error *err);
 
 #endif

@@ -71,7 +71,7 @@ extern const struct config_backend_driver config_backend_sqlite;
  * complete by itself. close() tries the same, but SQLite reports no failure there.
  * Errors: ATL_E_IO, ATL_E_LIMIT no space.
  */
-ATL_MUST_CHECK enum atl_code config_sqlite_checkpoint(void *self, struct atl_error *err);
+enum atl_code config_sqlite_checkpoint(void *self, struct atl_error *err);
 
 /* Returns NULL for an unknown name. */
 const struct config_backend_driver *config_backend_find(const char *kind);

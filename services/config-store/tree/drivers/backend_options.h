@@ -28,9 +28,7 @@ struct config_backend_chosen {
 };
 
 /* Errors: ATL_E_INVALID, naming the option. */
-ATL_MUST_CHECK enum atl_code config_backend_choose(const struct config_backend_choice *choice,
-                                                   struct atl_loop *loop,
-                                                   struct config_backend_chosen *ret_chosen,
-                                                   struct atl_error *err);
+enum atl_code config_backend_choose(const struct config_backend_choice *choice, struct atl_loop *loop,
+                                    struct config_backend_chosen *ret_chosen, struct atl_error *err);
 
 #endif

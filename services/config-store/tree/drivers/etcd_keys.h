@@ -36,8 +36,8 @@ struct config_etcd_root {
     char digest[CONFIG_ETCD_DIGEST + 1]; /* SHA-256 in lowercase hexadecimal */
 };
 /* Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code config_etcd_root_parse(const ProtobufCBinaryData *value,
-                                                    struct config_etcd_root *ret_root, struct atl_error *err);
+enum atl_code config_etcd_root_parse(const ProtobufCBinaryData *value, struct config_etcd_root *ret_root,
+                                     struct atl_error *err);
 
 /* The kinds of keys below a tree's prefix. */
 enum config_etcd_kind { CONFIG_ETCD_OTHER, CONFIG_ETCD_FILE, CONFIG_ETCD_GUEST, CONFIG_ETCD_REQUEST };

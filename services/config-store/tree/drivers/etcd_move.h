@@ -34,7 +34,7 @@ struct config_move_options {
  * Errors: ATL_E_EXISTS etcd holds another tree; ATL_E_CONFLICT a concurrent move; ATL_E_IO the verification
  * failed; ATL_E_UNAVAILABLE etcd; ATL_E_CANCELLED step() returned false; any error of the source.
  */
-ATL_MUST_CHECK enum atl_code config_etcd_move(const struct config_move_options *options, uint64_t *ret_epoch,
-                                              struct atl_error *err);
+enum atl_code config_etcd_move(const struct config_move_options *options, uint64_t *ret_epoch,
+                               struct atl_error *err);
 
 #endif

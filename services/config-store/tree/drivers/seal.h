@@ -24,16 +24,15 @@ struct config_seal {
 };
 
 /* Creates a key file, which must not exist yet. Errors: ATL_E_EXISTS, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code config_seal_create_key(const char *path, struct atl_error *err);
+enum atl_code config_seal_create_key(const char *path, struct atl_error *err);
 /* Like config_seal_create_key(), with a key from another node. */
-ATL_MUST_CHECK enum atl_code config_seal_save_key(const char *path, const uint8_t key[CONFIG_SEAL_KEY_SIZE],
-                                                  struct atl_error *err);
+enum atl_code config_seal_save_key(const char *path, const uint8_t key[CONFIG_SEAL_KEY_SIZE],
+                                   struct atl_error *err);
 /*
  * path NULL: no key. Errors: ATL_E_IO; ATL_E_INVALID the size is not a multiple of the key size, or too
  * large.
  */
-ATL_MUST_CHECK enum atl_code config_seal_load(const char *path, struct config_seal *ret_seal,
-                                              struct atl_error *err);
+enum atl_code config_seal_load(const char *path, struct config_seal *ret_seal, struct atl_error *err);
 
 /* A file of the tree, borrowed. */
 struct config_sealed {
@@ -55,7 +54,7 @@ uint8_t *config_seal_with(const struct config_seal *seal, const struct config_se
  */
 void config_seal_close(const struct config_seal *seal, struct config_sealed *file, struct atl_arena *arena);
 /* Decrypts. Errors: ATL_E_INVALID, naming the file: wrong key, wrong path or epoch, or modified data. */
-ATL_MUST_CHECK enum atl_code config_seal_open(const struct config_seal *seal, struct config_sealed *file,
-                                              struct atl_arena *arena, struct atl_error *err);
+enum atl_code config_seal_open(const struct config_seal *seal, struct config_sealed *file,
+                               struct atl_arena *arena, struct atl_error *err);
 
 #endif

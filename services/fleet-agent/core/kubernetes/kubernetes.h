@@ -50,13 +50,12 @@ Atoll__Kubernetes__V1__VersionList *fleet_kube_merge_versions(
 const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(
     const Atoll__Kubernetes__V1__VersionList *offered, const char *version);
 /* Errors: ATL_E_INVALID `to` is not newer, or skips a minor version. */
-ATL_MUST_CHECK enum atl_code fleet_kube_check_upgrade(const char *from, const char *to,
-                                                      struct atl_error *err);
+enum atl_code fleet_kube_check_upgrade(const char *from, const char *to, struct atl_error *err);
 /* Returns the newest offered version to which an upgrade is possible, or NULL. */
 const char *fleet_kube_next_version(const Atoll__Kubernetes__V1__VersionList *offered, const char *version);
 /* Errors: ATL_E_INVALID two of the three networks overlap. */
-ATL_MUST_CHECK enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *cluster,
-                                                     const char *subnet, struct atl_error *err);
+enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *cluster, const char *subnet,
+                                      struct atl_error *err);
 /* The last byte of an API's address is its id in VRRP, so it must differ between the clusters of a network.
  */
 bool fleet_kube_addresses_clash(const char *one, const char *other);

@@ -20,8 +20,7 @@ struct importer_descriptor {
  * Parses a descriptor. It accepts only a disk that is one flat file. The texts live in the arena.
  * Errors: ATL_E_INVALID, with advice.
  */
-ATL_MUST_CHECK enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
-                                                      struct importer_descriptor *ret_descriptor,
-                                                      struct atl_error *err);
+enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
+                                       struct importer_descriptor *ret_descriptor, struct atl_error *err);
 
 #endif

@@ -25,8 +25,8 @@ const char *importer_soap_retrieve(const char *view, const char *type, const cha
  * Checks an answer for faults, and returns the element that holds `returnval`.
  * Errors: ATL_E_DENIED the password is wrong; ATL_E_UNAUTHENTICATED the session has ended; ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code importer_soap_answer(const struct atl_xml *envelope, struct atl_arena *arena,
-                                                  const struct atl_xml **ret_response, struct atl_error *err);
+enum atl_code importer_soap_answer(const struct atl_xml *envelope, struct atl_arena *arena,
+                                   const struct atl_xml **ret_response, struct atl_error *err);
 
 /* The elements `objects` of the answers to RetrievePropertiesEx. */
 struct importer_soap_objects {

@@ -10,8 +10,8 @@ constexpr int IMPORTER_VMX_MAX = 1 << 20;
  * Parses a .vmx file into `machine`, of which only the arena is set. The disks get no sizes.
  * Errors: ATL_E_INVALID.
  */
-ATL_MUST_CHECK enum atl_code importer_vmx_read(const void *bytes, size_t size, struct atl_machine *machine,
-                                               struct atl_error *err);
+enum atl_code importer_vmx_read(const void *bytes, size_t size, struct atl_machine *machine,
+                                struct atl_error *err);
 
 /* Splits a line `key = "value"` in place. Returns false for any other line. Disk descriptors use it too. */
 bool importer_vmx_split(char *line, char **ret_key, char **ret_value);

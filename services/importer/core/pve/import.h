@@ -99,19 +99,16 @@ void importer_add_firewall_fault(struct importer_import *import, const char *pat
 Atoll__Import__V1__Report *importer_report(const struct importer_import *import, const char *upid);
 
 /* Activates the imported objects that wait for the confirmation. Errors: see config_tree_apply(). */
-ATL_MUST_CHECK enum atl_code importer_release(struct config_tree *tree, struct config_batch *changes,
-                                              struct atl_error *err);
+enum atl_code importer_release(struct config_tree *tree, struct config_batch *changes, struct atl_error *err);
 /* Removes the imported objects that wait for the confirmation. */
-ATL_MUST_CHECK enum atl_code importer_cancel(struct config_tree *tree, struct config_batch *changes,
-                                             struct atl_error *err);
+enum atl_code importer_cancel(struct config_tree *tree, struct config_batch *changes, struct atl_error *err);
 
 /*
  * Adds the files of the tree to `files`, with the names and spellings of Proxmox VE. Call importer_release()
  * on the tree first. `warnings` gets what Proxmox VE cannot use, in the arena of `files`. Errors:
  * ATL_E_LIMIT.
  */
-ATL_MUST_CHECK enum atl_code importer_export_files(const struct config_tree *tree,
-                                                   struct importer_source *files, struct atl_list *warnings,
-                                                   struct atl_error *err);
+enum atl_code importer_export_files(const struct config_tree *tree, struct importer_source *files,
+                                    struct atl_list *warnings, struct atl_error *err);
 
 #endif

@@ -29,14 +29,14 @@ struct importer_source {
 /* Skips "/" and "./" at the start. */
 const char *importer_source_plain_path(const char *path);
 /* Copies a file, and replaces one of the same path. Errors: ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code importer_source_add(struct importer_source *source, const char *path,
-                                                 const void *bytes, size_t size, struct atl_error *err);
+enum atl_code importer_source_add(struct importer_source *source, const char *path, const void *bytes,
+                                  size_t size, struct atl_error *err);
 
 /*
  * Finds the copy of /etc/pve among the files, makes the paths relative to it and sorts them.
  * Errors: ATL_E_ABSENT there is none, and nothing has changed; ATL_E_INVALID there are several.
  */
-ATL_MUST_CHECK enum atl_code importer_source_find_top(struct importer_source *source, struct atl_error *err);
+enum atl_code importer_source_find_top(struct importer_source *source, struct atl_error *err);
 
 /*
  * Moves the files of guests that the source has only outside nodes/ to this node, and returns their new

@@ -202,7 +202,7 @@ static void run_resets(struct sdn_call *call, const struct sdn_transition *trans
         const struct sdn_name_list words = sdn_name_list_read(transition->resets.items[i], call->arena);
         const char **argv = atl_arena_array(call->arena, const char *, words.count + 1);
         memcpy(argv, words.items, words.count * sizeof *argv);
-        (void)!atl_process_run(
+        (void)atl_process_run(
             &(struct atl_process_options){.argv = argv, .capture = 1024, .timeout = RESET_TIMEOUT}, NULL,
             NULL, NULL);
     }

@@ -11,16 +11,16 @@
  * Reads the interfaces file and its sourced files into `file`. A missing file counts as empty.
  * Errors: ATL_E_LIMIT, ATL_E_INVALID, ATL_E_IO.
  */
-ATL_MUST_CHECK enum atl_code sdn_read_interfaces(const char *path, struct atl_arena *arena,
-                                                 struct sdn_file *file, struct atl_error *err);
+enum atl_code sdn_read_interfaces(const char *path, struct atl_arena *arena, struct sdn_file *file,
+                                  struct atl_error *err);
 
 /* Like sdn_read_interfaces(), with the text, which is "" for a missing file. ATL_E_INVALID: it is not text.
  */
-ATL_MUST_CHECK enum atl_code sdn_host_load(const char *path, struct atl_arena *arena,
-                                           struct sdn_host_config **ret_config, struct atl_error *err);
+enum atl_code sdn_host_load(const char *path, struct atl_arena *arena, struct sdn_host_config **ret_config,
+                            struct atl_error *err);
 /* The same for a text that is to become the file at `path`. */
-ATL_MUST_CHECK enum atl_code sdn_host_parse(const char *path, const char *text, struct atl_arena *arena,
-                                            struct sdn_host_config **ret_config, struct atl_error *err);
+enum atl_code sdn_host_parse(const char *path, const char *text, struct atl_arena *arena,
+                             struct sdn_host_config **ret_config, struct atl_error *err);
 
 /* Returns PATH.new if changes are staged there, and NULL otherwise. */
 const char *sdn_host_find_staged(const char *path, struct atl_arena *arena);

@@ -21,15 +21,15 @@ sdn_verb_fn sdn_verb_stage_interface, sdn_verb_revert_staged, sdn_verb_show_chan
 
 /* Loads the staged file, or else the live one. Errors: ATL_E_CONFLICT the live file has changed since the
  * staging. */
-ATL_MUST_CHECK enum atl_code sdn_stage_load(const struct sdn_call *call, const struct sdn_host_config *live,
-                                            struct sdn_host_config **ret_config, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code sdn_stage_discard(const struct sdn_call *call, struct atl_error *err);
+enum atl_code sdn_stage_load(const struct sdn_call *call, const struct sdn_host_config *live,
+                             struct sdn_host_config **ret_config, struct atl_error *err);
+enum atl_code sdn_stage_discard(const struct sdn_call *call, struct atl_error *err);
 
 /* Returns the live configuration with the uplink in a bridge. Sets the names in `plan`, also after a failure.
  */
-ATL_MUST_CHECK enum atl_code sdn_stage_uplink(const struct sdn_call *call, const struct sdn_host_config *live,
-                                              Atoll__Network__V1__UplinkPlan *plan,
-                                              struct sdn_host_config **ret_config, struct atl_error *err);
+enum atl_code sdn_stage_uplink(const struct sdn_call *call, const struct sdn_host_config *live,
+                               Atoll__Network__V1__UplinkPlan *plan, struct sdn_host_config **ret_config,
+                               struct atl_error *err);
 
 /* --- change.c --- */
 
@@ -54,10 +54,10 @@ enum atl_code sdn_mark_write(const struct sdn_call *call, const char *name, cons
                              struct atl_error *err);
 
 /* Replaces a file durably, and gives it the mode of the interfaces file. Follows a symbolic link. */
-ATL_MUST_CHECK enum atl_code sdn_host_file_write(const struct sdn_call *call, const char *path,
-                                                 const char *text, struct atl_error *err);
+enum atl_code sdn_host_file_write(const struct sdn_call *call, const char *path, const char *text,
+                                  struct atl_error *err);
 /* Removes a file durably. It may be missing. */
-ATL_MUST_CHECK enum atl_code sdn_host_file_remove(const char *path, struct atl_error *err);
+enum atl_code sdn_host_file_remove(const char *path, struct atl_error *err);
 
 /* `deadline` is monotonic, and 0 unless the change waits. */
 void sdn_status_write(const struct sdn_call *call, const char *state, const char *reason, atl_ns deadline);
@@ -69,23 +69,22 @@ Atoll__Network__V1__ChangeStatus *sdn_status_read(const struct sdn_call *call);
 enum sdn_engine sdn_engine_find(void);
 
 /* Errors: ATL_E_STATE systemd-networkd or NetworkManager manages the link; *ret_manager then names it. */
-ATL_MUST_CHECK enum atl_code sdn_engine_require_link(const struct sdn_link *link, const char **ret_manager,
-                                                     struct atl_error *err);
+enum atl_code sdn_engine_require_link(const struct sdn_link *link, const char **ret_manager,
+                                      struct atl_error *err);
 
 /* Changes nothing. Errors: ATL_E_STATE another manager has a link, a package is missing, or ifup rejects the
  * file. */
-ATL_MUST_CHECK enum atl_code sdn_engine_check(struct sdn_call *call, const struct sdn_transition *transition,
-                                              struct atl_error *err);
+enum atl_code sdn_engine_check(struct sdn_call *call, const struct sdn_transition *transition,
+                               struct atl_error *err);
 
 /* Runs the steps, and makes the new text the live file between ifdown and ifup. A rollback continues after
  * errors. */
-ATL_MUST_CHECK enum atl_code sdn_engine_run(struct sdn_call *call, const struct sdn_transition *transition,
-                                            bool is_rollback, struct atl_error *err);
+enum atl_code sdn_engine_run(struct sdn_call *call, const struct sdn_transition *transition, bool is_rollback,
+                             struct atl_error *err);
 
 /* --- probe.c: what the kernel and corosync know --- */
 
-ATL_MUST_CHECK enum atl_code sdn_probe_state(struct atl_arena *arena, struct sdn_state **ret_state,
-                                             struct atl_error *err);
+enum atl_code sdn_probe_state(struct atl_arena *arena, struct sdn_state **ret_state, struct atl_error *err);
 /* The device is NULL without a default route. */
 struct sdn_route sdn_probe_default_route(struct atl_arena *arena);
 

@@ -32,8 +32,8 @@ struct sdn_api {
  * frees that. Errors: ATL_E_ABSENT status 404; ATL_E_DENIED status 403; ATL_E_STATE any other refusal; those
  * of `send`.
  */
-ATL_MUST_CHECK enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request request,
-                                          json_object **ret_answer, struct atl_error *err);
+enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request request,
+                           json_object **ret_answer, struct atl_error *err);
 
 /* --- ipam.c --- */
 
@@ -42,21 +42,17 @@ ATL_MUST_CHECK enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_
  * Errors: ATL_E_EXISTS the IPAM has another entry or a marked range; then it adds that address and others
  * that are taken to `foreign`.
  */
-ATL_MUST_CHECK enum atl_code sdn_ipam_register(const struct sdn_api *api,
-                                               const struct sdn_reservation *reservation, const char *gateway,
-                                               struct sdn_reservations *foreign, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code sdn_ipam_unregister(const struct sdn_api *api,
-                                                 const struct sdn_reservation *reservation,
-                                                 struct atl_error *err);
+enum atl_code sdn_ipam_register(const struct sdn_api *api, const struct sdn_reservation *reservation,
+                                const char *gateway, struct sdn_reservations *foreign, struct atl_error *err);
+enum atl_code sdn_ipam_unregister(const struct sdn_api *api, const struct sdn_reservation *reservation,
+                                  struct atl_error *err);
 
 /* --- powerdns.c --- */
 
 /* These two add the record, or remove it. Errors: ATL_E_STATE, also if others have the name. */
-ATL_MUST_CHECK enum atl_code sdn_dns_put_name(const struct sdn_api *api,
-                                              const struct sdn_reservation *reservation, bool is_present,
-                                              struct atl_error *err);
-ATL_MUST_CHECK enum atl_code sdn_dns_put_pointer(const struct sdn_api *api,
-                                                 const struct sdn_reservation *reservation, bool is_present,
-                                                 struct atl_error *err);
+enum atl_code sdn_dns_put_name(const struct sdn_api *api, const struct sdn_reservation *reservation,
+                               bool is_present, struct atl_error *err);
+enum atl_code sdn_dns_put_pointer(const struct sdn_api *api, const struct sdn_reservation *reservation,
+                                  bool is_present, struct atl_error *err);
 
 #endif

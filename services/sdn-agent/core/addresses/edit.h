@@ -20,8 +20,7 @@ struct sdn_address_edit {
  * It reads the configuration, the servers, the reservations and the node from the facts.
  * Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_EXISTS; ATL_E_STATE a guest has the address.
  */
-ATL_MUST_CHECK enum atl_code sdn_addresses_edit(const struct sdn_address_facts *facts,
-                                                struct sdn_address_edit *edit, struct atl_arena *arena,
-                                                struct atl_error *err);
+enum atl_code sdn_addresses_edit(const struct sdn_address_facts *facts, struct sdn_address_edit *edit,
+                                 struct atl_arena *arena, struct atl_error *err);
 
 #endif

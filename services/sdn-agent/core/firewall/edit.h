@@ -61,13 +61,11 @@ const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum atl_fw_ke
 /* True if a new rule with these parameters is in force. Without `enable`, only a DROP or a REJECT is. */
 bool sdn_fw_new_rule_is_on(const struct sdn_fw_params *params, uint32_t format);
 /* Finds the section with the request's rules, aliases or entries. Errors: ATL_E_ABSENT a set or group. */
-ATL_MUST_CHECK enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
-                                                    struct atl_fw_section **ret_section,
-                                                    struct atl_error *err);
+enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
+                                     struct atl_fw_section **ret_section, struct atl_error *err);
 /* Finds the rule, alias or entry that it names. The section may be NULL. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request,
-                                                  const struct atl_fw_section *section, size_t *ret_at,
-                                                  struct atl_error *err);
+enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request, const struct atl_fw_section *section,
+                                   size_t *ret_at, struct atl_error *err);
 
 /* An alias, set or group that an edit has renamed or removed. */
 struct sdn_fw_renaming {
@@ -82,8 +80,8 @@ struct sdn_fw_renaming {
  * Changes the request's file; discard the file after an error. `random` is for the id of a new rule.
  * Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_EXISTS; ATL_E_STATE not empty; ATL_E_CONFLICT digest.
  */
-ATL_MUST_CHECK enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum atl_verb verb, uint32_t random,
-                                         struct sdn_fw_renaming *ret_renaming, struct atl_error *err);
+enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum atl_verb verb, uint32_t random,
+                          struct sdn_fw_renaming *ret_renaming, struct atl_error *err);
 
 /* Gives the file's references the new name, if there is one. Returns the line of the first, or 0 (users.c).
  */

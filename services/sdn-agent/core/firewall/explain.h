@@ -44,9 +44,9 @@ const char *sdn_fw_why_open(const struct sdn_fw_input *input, const struct atl_f
                             const struct sdn_port *port);
 
 /* The message lacks the notes. Errors: ATL_E_INVALID the packet is not fully described. */
-ATL_MUST_CHECK enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
-                                            const struct sdn_fw_end ends[2], const struct sdn_fw_names *names,
-                                            struct atl_arena *arena, Atoll__Firewall__V1__Explanation *answer,
-                                            struct atl_error *err);
+enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
+                             const struct sdn_fw_end ends[2], const struct sdn_fw_names *names,
+                             struct atl_arena *arena, Atoll__Firewall__V1__Explanation *answer,
+                             struct atl_error *err);
 
 #endif

@@ -37,13 +37,12 @@ void sdn_transition_plan(struct sdn_transition *transition, struct atl_arena *ar
  * Errors: ATL_E_STATE the steps would destroy a bridge with ports that are not in the file, remove an address
  * that no rollback could restore, or need an engine.
  */
-ATL_MUST_CHECK enum atl_code sdn_transition_check(const struct sdn_transition *transition,
-                                                  struct atl_arena *arena, struct atl_error *err);
+enum atl_code sdn_transition_check(const struct sdn_transition *transition, struct atl_arena *arena,
+                                   struct atl_error *err);
 
 /* ifup hides some failures. Errors: ATL_E_STATE names a link, port or address that is missing afterwards. */
-ATL_MUST_CHECK enum atl_code sdn_transition_verify(const struct sdn_transition *transition,
-                                                   const struct sdn_state *state, struct atl_arena *arena,
-                                                   struct atl_error *err);
+enum atl_code sdn_transition_verify(const struct sdn_transition *transition, const struct sdn_state *state,
+                                    struct atl_arena *arena, struct atl_error *err);
 
 /* With index 0, searches all links. Ignores the prefix. */
 bool sdn_state_has_address(const struct sdn_state *state, int index, const struct atl_cidr *address);

@@ -12,10 +12,9 @@ struct sdn_uplink_move {
 };
 
 /* Errors: ATL_E_EXISTS the bridge; ATL_E_STATE the uplink is not suitable, and the text says why. */
-ATL_MUST_CHECK enum atl_code sdn_uplink_edit(const struct sdn_host_config *config,
-                                             const struct sdn_links *links,
-                                             const struct sdn_uplink_move *move, struct atl_arena *arena,
-                                             const char **ret_text, struct atl_error *err);
+enum atl_code sdn_uplink_edit(const struct sdn_host_config *config, const struct sdn_links *links,
+                              const struct sdn_uplink_move *move, struct atl_arena *arena,
+                              const char **ret_text, struct atl_error *err);
 
 /* Describes each line of another interface that names the uplink, and what the move does with it. */
 struct sdn_name_list sdn_uplink_notes(const struct sdn_host_config *config,

@@ -67,13 +67,12 @@ struct sdn_port_plan {
 bool sdn_port_needs_all_links(const struct sdn_port *port, const struct sdn_links *links);
 
 /* Errors: ATL_E_ABSENT the bridge is missing; ATL_E_STATE it cannot carry the VLANs. */
-ATL_MUST_CHECK enum atl_code sdn_port_check(const struct sdn_port *port, const struct sdn_port_facts *facts,
-                                            struct atl_error *err);
+enum atl_code sdn_port_check(const struct sdn_port *port, const struct sdn_port_facts *facts,
+                             struct atl_error *err);
 
 /* Errors: those of sdn_port_check(); ATL_E_ABSENT the port's link is missing. */
-ATL_MUST_CHECK enum atl_code sdn_port_plan_plug(const struct sdn_port *port,
-                                                const struct sdn_port_facts *facts, struct atl_arena *arena,
-                                                struct sdn_port_plan *plan, struct atl_error *err);
+enum atl_code sdn_port_plan_plug(const struct sdn_port *port, const struct sdn_port_facts *facts,
+                                 struct atl_arena *arena, struct sdn_port_plan *plan, struct atl_error *err);
 
 /* Plans the removal of a recorded port. Its link may be gone. */
 void sdn_port_plan_unplug(const struct sdn_port_facts *facts, struct atl_arena *arena,

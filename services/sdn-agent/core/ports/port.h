@@ -40,8 +40,8 @@ void sdn_ports_read(const char *text, size_t length, uint32_t vmid, bool contain
                     struct sdn_ports *ports);
 
 /* Converts one interface of a request. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code sdn_port_from_request(const Atoll__Network__V1__PortsRequest *request, size_t at,
-                                                   struct sdn_port *ret_port, struct atl_error *err);
+enum atl_code sdn_port_from_request(const Atoll__Network__V1__PortsRequest *request, size_t at,
+                                    struct sdn_port *ret_port, struct atl_error *err);
 
 /* Copies the texts too, except the host name. */
 struct sdn_port sdn_port_copy(const struct sdn_port *port, struct atl_arena *arena);

@@ -8,15 +8,14 @@
  * Checks one section: its values, the settings of its type, and the objects that it names.
  * Errors: ATL_E_INVALID with the setting at fault; ATL_E_UNIMPLEMENTED.
  */
-ATL_MUST_CHECK enum atl_code sdn_section_check(const struct sdn_config *config, enum sdn_config_file file,
-                                               const struct atl_section *section, struct atl_error *err);
+enum atl_code sdn_section_check(const struct sdn_config *config, enum sdn_config_file file,
+                                const struct atl_section *section, struct atl_error *err);
 
 /*
  * Checks all sections, and that no two of them claim the same tag, network or node. The error names the
  * section, and with `names_lines` also the file, the line and the setting.
  */
-ATL_MUST_CHECK enum atl_code sdn_config_check(const struct sdn_config *config, bool names_lines,
-                                              struct atl_error *err);
+enum atl_code sdn_config_check(const struct sdn_config *config, bool names_lines, struct atl_error *err);
 
 /* --- idle.c --- */
 

@@ -27,8 +27,8 @@ const char *sdn_subnet_name(const struct sdn_config *config, const char *vnet_na
  * the change, so that users can repair one section after the other.
  * Errors: ATL_E_INVALID; ATL_E_EXISTS; ATL_E_ABSENT; ATL_E_STATE the object is in use; ATL_E_CONFLICT digest.
  */
-ATL_MUST_CHECK enum atl_code sdn_config_edit(struct sdn_config *config, const struct sdn_edit *edit,
-                                             struct atl_arena *arena, struct atl_error *err);
+enum atl_code sdn_config_edit(struct sdn_config *config, const struct sdn_edit *edit, struct atl_arena *arena,
+                              struct atl_error *err);
 
 /* The change of one entry of a prefix list. */
 struct sdn_prefix_edit {
@@ -41,9 +41,8 @@ struct sdn_prefix_edit {
 };
 
 /* Like sdn_config_edit(). */
-ATL_MUST_CHECK enum atl_code sdn_config_edit_prefix(struct sdn_config *config,
-                                                    const struct sdn_prefix_edit *edit,
-                                                    struct atl_arena *arena, struct atl_error *err);
+enum atl_code sdn_config_edit_prefix(struct sdn_config *config, const struct sdn_prefix_edit *edit,
+                                     struct atl_arena *arena, struct atl_error *err);
 
 /* --- rows.c --- */
 

@@ -16,8 +16,8 @@ bool sdn_routing_is_needed(const Atoll__Sdn__V1__Routing *routing);
  * Checks the request again, because the program that writes the file trusts no caller.
  * Errors: ATL_E_INVALID; those of sdn_config_check().
  */
-ATL_MUST_CHECK enum atl_code sdn_frr_text(const Atoll__Sdn__V1__Routing *routing, struct atl_arena *arena,
-                                          const char **ret_text, struct atl_error *err);
+enum atl_code sdn_frr_text(const Atoll__Sdn__V1__Routing *routing, struct atl_arena *arena,
+                           const char **ret_text, struct atl_error *err);
 
 /* True if Atoll may replace this content of frr.conf: it is Atoll's, or has no more than Debian's default. */
 bool sdn_frr_may_replace(const char *text);

@@ -16,12 +16,11 @@ struct sdn_private_edit {
 };
 
 /* Errors: ATL_E_INVALID the range is too small or in use; ATL_E_EXISTS. */
-ATL_MUST_CHECK enum atl_code sdn_private_create(const struct sdn_private_edit *edit,
-                                                const Atoll__Sdn__V1__CreateNetworkRequest *request,
-                                                struct atl_error *err);
+enum atl_code sdn_private_create(const struct sdn_private_edit *edit,
+                                 const Atoll__Sdn__V1__CreateNetworkRequest *request, struct atl_error *err);
 
 /* Errors: ATL_E_ABSENT; ATL_E_STATE the zone has further vnets. */
-ATL_MUST_CHECK enum atl_code sdn_private_destroy(const struct sdn_private_edit *edit, const char *name,
-                                                 struct atl_error *err);
+enum atl_code sdn_private_destroy(const struct sdn_private_edit *edit, const char *name,
+                                  struct atl_error *err);
 
 #endif

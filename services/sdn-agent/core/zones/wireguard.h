@@ -45,13 +45,12 @@ struct atl_cidr sdn_wireguard_network(const char *text);
  * text. */
 bool sdn_endpoint_read(const char *text, struct sdn_endpoint *endpoint);
 /* Reads an item of the setting `peers`. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code sdn_wireguard_read_peer(const char *text, struct atl_arena *arena,
-                                                     const Atoll__Sdn__V1__FabricPeer **ret_peer,
-                                                     struct atl_error *err);
+enum atl_code sdn_wireguard_read_peer(const char *text, struct atl_arena *arena,
+                                      const Atoll__Sdn__V1__FabricPeer **ret_peer, struct atl_error *err);
 /* Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code sdn_wireguard_check_member(const Atoll__Sdn__V1__Fabric *fabric,
-                                                        const Atoll__Sdn__V1__MemberSettings *member,
-                                                        struct atl_arena *arena, struct atl_error *err);
+enum atl_code sdn_wireguard_check_member(const Atoll__Sdn__V1__Fabric *fabric,
+                                         const Atoll__Sdn__V1__MemberSettings *member,
+                                         struct atl_arena *arena, struct atl_error *err);
 
 /* Leaves out internal nodes that are not in the cluster, so a removed node loses its access without an apply.
  */

@@ -10,7 +10,7 @@
  * private networks, without the node's own addresses.
  * Errors: ATL_E_DENIED, with the command that allows the address.
  */
-ATL_MUST_CHECK enum atl_code storage_address_check(const char *address, bool is_own, const char *allow,
-                                                   struct atl_error *err);
+enum atl_code storage_address_check(const char *address, bool is_own, const char *allow,
+                                    struct atl_error *err);
 
 #endif

@@ -51,10 +51,9 @@ struct storage_offer storage_catalogue_find_file(const struct storage_catalogue 
  * Plans the download of an offer to a storage. The job has no policy yet.
  * Errors: ATL_E_ABSENT (field "image") the catalogue lacks it; ATL_E_INVALID its file has an unusable name.
  */
-ATL_MUST_CHECK enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
-                                                    const struct storage_offer *offer, const char *storage,
-                                                    Atoll__Image__V1__DownloadJob **ret_job,
-                                                    struct atl_error *err);
+enum atl_code storage_catalogue_plan(const struct storage_catalogue *catalogue,
+                                     const struct storage_offer *offer, const char *storage,
+                                     Atoll__Image__V1__DownloadJob **ret_job, struct atl_error *err);
 
 /* kind NULL: all. */
 Atoll__Image__V1__ListReply *storage_catalogue_list(const struct storage_catalogue *catalogue,

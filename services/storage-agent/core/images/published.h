@@ -11,9 +11,9 @@
  * Errors: ATL_E_INVALID there is no such sum, or there are two different ones.
 
  * is_own: the file belongs to this one image, so its only sum applies under any name. */
-ATL_MUST_CHECK enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *name,
-                                                   bool is_own, struct atl_arena *arena,
-                                                   const char **ret_checksum, struct atl_error *err);
+enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *name, bool is_own,
+                                    struct atl_arena *arena, const char **ret_checksum,
+                                    struct atl_error *err);
 
 /* Returns the link of an HTML listing that matches the pattern and has the highest version, or NULL. */
 const char *storage_listing_newest(const char *html, const char *pattern, struct atl_arena *arena);

@@ -16,10 +16,8 @@ struct storage_reference {
 };
 
 /* Reads [HOST/]NAME[:TAG][@sha256:HEX]. Errors: ATL_E_INVALID for `field`. */
-ATL_MUST_CHECK enum atl_code storage_reference_parse(const char *text, const char *field,
-                                                     struct atl_arena *arena,
-                                                     struct storage_reference *ret_reference,
-                                                     struct atl_error *err);
+enum atl_code storage_reference_parse(const char *text, const char *field, struct atl_arena *arena,
+                                      struct storage_reference *ret_reference, struct atl_error *err);
 /* The default name of the template: "nginx_latest.tar", "ghcr.io_owner_app_1.0.tar". */
 char *storage_reference_file(const struct storage_reference *reference, const char *arch,
                              struct atl_arena *arena);
@@ -40,13 +38,12 @@ struct storage_manifest {
  * Reads an index or the manifest of an image. arch: "amd64", "arm/v7".
  * Errors: ATL_E_INVALID; ATL_E_ABSENT the index lacks the architecture, and the text lists those that it has.
  */
-ATL_MUST_CHECK enum atl_code storage_manifest_read(const char *text, size_t length, const char *arch,
-                                                   struct atl_arena *arena,
-                                                   struct storage_manifest *ret_manifest,
-                                                   struct atl_error *err);
+enum atl_code storage_manifest_read(const char *text, size_t length, const char *arch,
+                                    struct atl_arena *arena, struct storage_manifest *ret_manifest,
+                                    struct atl_error *err);
 
 /* Checks the configuration of an image. Errors: ATL_E_INVALID it is not for Linux on this architecture. */
-ATL_MUST_CHECK enum atl_code storage_image_config_check(const char *text, size_t length, const char *arch,
-                                                        struct atl_error *err);
+enum atl_code storage_image_config_check(const char *text, size_t length, const char *arch,
+                                         struct atl_error *err);
 
 #endif

@@ -21,9 +21,9 @@ struct storage_sources {
 };
 
 /* Leaves out a section that is not valid. Errors: ATL_E_STATE images.cfg is not text. */
-ATL_MUST_CHECK enum atl_code storage_sources_read(const char *builtin, const char *text, size_t length,
-                                                  struct atl_arena *arena,
-                                                  struct storage_sources *ret_sources, struct atl_error *err);
+enum atl_code storage_sources_read(const char *builtin, const char *text, size_t length,
+                                   struct atl_arena *arena, struct storage_sources *ret_sources,
+                                   struct atl_error *err);
 
 /* Replaces the masks in the rows and sections with the passwords from the text of STORAGE_SOURCE_PASSWORDS.
  */
@@ -47,8 +47,7 @@ bool storage_source_offers(const Atoll__Image__V1__SourceRow *source, const char
  * Adds, changes or removes a source, and appends the new texts of the files.
  * Errors: those of atl_objects_change().
  */
-ATL_MUST_CHECK enum atl_code storage_sources_change(const struct storage_sources *sources,
-                                                    struct atl_change *change,
-                                                    struct storage_source_files *out, struct atl_error *err);
+enum atl_code storage_sources_change(const struct storage_sources *sources, struct atl_change *change,
+                                     struct storage_source_files *out, struct atl_error *err);
 
 #endif

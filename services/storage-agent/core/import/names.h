@@ -21,10 +21,8 @@ bool storage_name_split_member(const char *name, struct atl_arena *arena, const 
                                const char **ret_member);
 
 /* The name must have the ending, such as ".vmx". Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code storage_esxi_file_parse(const char *name, const char *ending,
-                                                     struct atl_arena *arena,
-                                                     Atoll__Storage__V1__EsxiFile **ret_file,
-                                                     struct atl_error *err);
+enum atl_code storage_esxi_file_parse(const char *name, const char *ending, struct atl_arena *arena,
+                                      Atoll__Storage__V1__EsxiFile **ret_file, struct atl_error *err);
 const char *storage_esxi_file_name(const Atoll__Storage__V1__EsxiFile *file, struct atl_arena *arena);
 /* Returns "[datastore1] web/web.vmx", as VMware writes it. */
 const char *storage_esxi_file_label(const Atoll__Storage__V1__EsxiFile *file, struct atl_arena *arena);

@@ -18,14 +18,12 @@ struct storage_tar_entry {
 };
 
 /* Adds the entry to result->members, unless it is a resource fork of macOS. Errors: ATL_E_INVALID. */
-ATL_MUST_CHECK enum atl_code storage_members_add(Atoll__Storage__V1__ReaderResult *result,
-                                                 const struct storage_tar_entry *entry,
-                                                 uint64_t archive_bytes, struct atl_arena *arena,
-                                                 struct atl_error *err);
+enum atl_code storage_members_add(Atoll__Storage__V1__ReaderResult *result,
+                                  const struct storage_tar_entry *entry, uint64_t archive_bytes,
+                                  struct atl_arena *arena, struct atl_error *err);
 /* Puts the OVF file first, and keeps only the members in its folder. Errors: ATL_E_INVALID it is not unique.
  */
-ATL_MUST_CHECK enum atl_code storage_members_finish(Atoll__Storage__V1__ReaderResult *result,
-                                                    struct atl_error *err);
+enum atl_code storage_members_finish(Atoll__Storage__V1__ReaderResult *result, struct atl_error *err);
 /* Returns NULL if there is no such member. */
 const Atoll__Storage__V1__ArchiveMember *storage_members_find(const Atoll__Storage__V1__ReaderResult *result,
                                                               const char *name);
@@ -39,9 +37,7 @@ struct storage_checksum {
 };
 
 /* Checks all lines, and finds that of a file. Errors: ATL_E_INVALID, with the line. */
-ATL_MUST_CHECK enum atl_code storage_manifest_find(const void *bytes, size_t size, const char *file,
-                                                   struct atl_arena *arena,
-                                                   struct storage_checksum *ret_checksum,
-                                                   struct atl_error *err);
+enum atl_code storage_manifest_find(const void *bytes, size_t size, const char *file, struct atl_arena *arena,
+                                    struct storage_checksum *ret_checksum, struct atl_error *err);
 
 #endif

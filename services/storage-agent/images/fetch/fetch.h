@@ -68,14 +68,12 @@ struct storage_request {
  * Follows redirects, and connects only to addresses that the policy allows. Also fills the response after an
  * error. Errors: ATL_E_DENIED by the policy; ATL_E_IO, also for a status other than 2xx.
  */
-ATL_MUST_CHECK enum atl_code storage_fetch_request(struct storage_fetch *fetch,
-                                                   const struct storage_request *request,
-                                                   struct storage_response *ret_response,
-                                                   struct atl_error *err);
+enum atl_code storage_fetch_request(struct storage_fetch *fetch, const struct storage_request *request,
+                                    struct storage_response *ret_response, struct atl_error *err);
 /* The same for a body that is read into memory. Errors: also ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code storage_fetch_text(struct storage_fetch *fetch, struct storage_request request,
-                                                size_t max_bytes, struct atl_buf *text,
-                                                struct storage_response *ret_response, struct atl_error *err);
+enum atl_code storage_fetch_text(struct storage_fetch *fetch, struct storage_request request,
+                                 size_t max_bytes, struct atl_buf *text,
+                                 struct storage_response *ret_response, struct atl_error *err);
 
 /* --- a large body (transfer.c) --- */
 
@@ -95,12 +93,11 @@ struct storage_download {
  * Downloads the body, and resumes after a broken connection. ret_checksum is hexadecimal, in the arena.
  * Errors: those of a request; ATL_E_LIMIT it does not fit on the storage.
  */
-ATL_MUST_CHECK enum atl_code storage_fetch_transfer(struct storage_fetch *fetch,
-                                                    const struct storage_download *download,
-                                                    const char **ret_checksum, struct atl_error *err);
+enum atl_code storage_fetch_transfer(struct storage_fetch *fetch, const struct storage_download *download,
+                                     const char **ret_checksum, struct atl_error *err);
 /* Errors: ATL_E_LIMIT. */
-ATL_MUST_CHECK enum atl_code storage_fetch_check_space(const struct storage_fetch *fetch, uint64_t size_bytes,
-                                                       struct atl_error *err);
+enum atl_code storage_fetch_check_space(const struct storage_fetch *fetch, uint64_t size_bytes,
+                                        struct atl_error *err);
 char *storage_fetch_hex(struct storage_fetch *fetch, const uint8_t *bytes, size_t size);
 
 /* --- the verbs; see Fetch in work.proto --- */

@@ -20,7 +20,8 @@ constexpr int TAG_PAGE_MAX = 8 << 20;
 constexpr int TAGS_MAX = 50000;
 constexpr int TAG_PAGES_MAX = 1000;
 constexpr int TAG_MAX = 128;
-enum { NESTING_MAX = 3, PREFIX_LENGTH = 7 /* of "sha256:" */ };
+constexpr int NESTING_MAX = 3;
+constexpr int PREFIX_LENGTH = 7; /* of "sha256:" */
 
 static const char manifest_types[] =
     "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "

@@ -30,8 +30,8 @@ struct worker_disk_facts {
 };
 
 /* Lists each disk, followed by its partitions. Errors: ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code worker_disks_read(const struct worker_disk_facts *facts, struct atl_arena *arena,
-                                               Atoll__Disk__V1__DiskList *ret_disks, struct atl_error *err);
+enum atl_code worker_disks_read(const struct worker_disk_facts *facts, struct atl_arena *arena,
+                                Atoll__Disk__V1__DiskList *ret_disks, struct atl_error *err);
 /* Adds what `blkid --output=export` has found on the device. Changes the report. */
 void worker_disk_add_probe(Atoll__Disk__V1__Disk *disk, char *report, struct atl_arena *arena);
 /* Lets each disk show what the probes have found on its partitions. */
@@ -43,7 +43,6 @@ bool worker_disk_covers(const Atoll__Disk__V1__Disk *disk, const Atoll__Disk__V1
 char *worker_disk_path(const Atoll__Disk__V1__Disk *disk);
 
 /* Errors: ATL_E_CONFLICT it is in use or, with `needs_empty`, has data. */
-ATL_MUST_CHECK enum atl_code worker_disk_check(const Atoll__Disk__V1__Disk *disk, bool needs_empty,
-                                               struct atl_error *err);
+enum atl_code worker_disk_check(const Atoll__Disk__V1__Disk *disk, bool needs_empty, struct atl_error *err);
 
 #endif

@@ -12,9 +12,8 @@
  * Returns the command `first` (NULL-terminated), followed by the job's devices as zpool takes them.
  * Errors: ATL_E_INVALID their number does not fit the level.
  */
-ATL_MUST_CHECK enum atl_code worker_pool_command(const char *const *first, const Atoll__Disk__V1__Job *job,
-                                                 struct atl_arena *arena, const char ***ret_argv,
-                                                 struct atl_error *err);
+enum atl_code worker_pool_command(const char *const *first, const Atoll__Disk__V1__Job *job,
+                                  struct atl_arena *arena, const char ***ret_argv, struct atl_error *err);
 
 /* Returns the name of the systemd unit that mounts a folder. */
 char *worker_mount_unit_name(const char *name, struct atl_arena *arena);
