@@ -25,14 +25,6 @@ if(TARGET atoll AND TARGET atoll-api-gateway)
   add_subdirectory(deploy)
 endif()
 add_subdirectory(tests)
-# This code waits for engines and other programs, or only calls protobuf-c. It compiles in two thirds of the time with -O1.
-foreach(target atl_proto atoll atoll-backup-agent atoll-compute-agent atoll-node-agent atoll-simulate atoll-storage-agent
-    atoll-storage-driver cli_core compute_core node_agent_core storage_agent_core storage_agent_drivers ceph_agent_core atoll-ceph-agent
-    storage_worker_core atoll-fleet-agent)
-  if(TARGET ${target})
-    target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1>)
-  endif()
-endforeach()
 if(ATL_UNITS)
   include(Units)
   atl_join_units()

@@ -12,7 +12,7 @@ import checks
 import ctests
 import fuzz
 import schedule
-from build import build, install_packages, make_guest_images
+from build import build, build_dir, install_packages, make_guest_images
 from report import TOP, Report
 
 FUZZ_SEED, FUZZ_RUNS = 1, 2000
@@ -25,6 +25,7 @@ def run_builds(report: Report) -> bool:
 
 def run_checks(report: Report) -> bool:
     checks.check_files(report, changes.all_files())
+    report.run("checks/hardening", ["tools/check-hardening", os.path.join(build_dir("release"), "bin")], 600)
     checks.run_tidy(report, "clang-tidy", ["--quick"])
     return True
 

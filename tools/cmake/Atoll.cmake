@@ -11,6 +11,7 @@ set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 set(ATL_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
+option(ATL_WERROR "Treat warnings as errors; the tests set this" OFF)
 option(ATL_COVERAGE "Count executed lines" OFF)
 option(ATL_ANALYZE "Build with gcc -fanalyzer" OFF)
 option(ATL_UNITS "Compile the sources of a folder together" ON)
@@ -28,12 +29,19 @@ find_package(PkgConfig REQUIRED)
 # Warnings for our own code; generated code takes only the base target.
 add_library(atl_base_flags INTERFACE)
 target_compile_definitions(atl_base_flags INTERFACE _GNU_SOURCE)
-target_compile_options(atl_base_flags INTERFACE -fno-omit-frame-pointer -ffunction-sections -fdata-sections)
+target_compile_options(atl_base_flags INTERFACE -fno-omit-frame-pointer -ffunction-sections -fdata-sections
+  -fstrict-flex-arrays=3)
 target_link_options(atl_base_flags INTERFACE -Wl,--gc-sections -Wl,--as-needed)
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1") # enough for backtraces and profiles
-  target_compile_options(atl_base_flags INTERFACE -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fcf-protection)
-  target_link_options(atl_base_flags INTERFACE -Wl,-z,relro,-z,now)
+  if(NOT CMAKE_C_COMPILER_ID STREQUAL GNU)
+    message(FATAL_ERROR "Build the release with GCC, because clang lacks -fhardened.")
+  endif()
+  # The hardening that OpenSSF recommends for production. tools/check-hardening reads it from the programs.
+  target_compile_options(atl_base_flags INTERFACE -fhardened -fzero-init-padding-bits=all -fno-strict-aliasing
+    -fno-strict-overflow -fno-delete-null-pointer-checks)
+  target_link_options(atl_base_flags INTERFACE -Wl,-z,relro,-z,now,-z,noexecstack
+    $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie>)
   # Builds in different folders give equal programs. The last matching prefix counts.
   add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}=. -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
   # The tables of the contract hold 50,000 pointers. Their plain relocations would cost each service 1.3 MiB.
@@ -63,7 +71,8 @@ endif()
 add_library(atl_flags INTERFACE)
 target_link_libraries(atl_flags INTERFACE atl_base_flags)
 target_compile_options(atl_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Wcast-qual
-  -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wwrite-strings -Wvla -Wformat=2 -Wundef -Werror)
+  -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wwrite-strings -Wvla -Wformat=2 -Wundef
+  $<$<BOOL:${ATL_WERROR}>:-Werror>)
 if(ATL_ANALYZE) # not for tests: CMocka's assertions do not end a path for the analyzer
   # gcc misjudges cleanup attributes and memcpy(); clang's analysis finds uninitialized values.
   set(analyzer -fanalyzer -Wno-analyzer-use-of-uninitialized-value -include${CMAKE_SOURCE_DIR}/tests/harness/analyzer.h)
