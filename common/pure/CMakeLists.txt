@@ -1,5 +1,6 @@
 pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
+pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 atl_core(atl_pure
   base/arena.c base/base.c base/buf.c base/coded.c base/drain.c base/error.c base/foreign.c base/map.c base/nul_list.c
   base/number.c base/reason.c base/revision.c base/throttle.c base/upid.c
@@ -14,7 +15,7 @@ atl_core(atl_pure
   storage/smart.c storage/storage_map.c storage/storage_types.c storage/volid.c storage/worker_error.c storage/worker_verb.c
   guest/hardware.c guest/lxc_keys.c guest/mount_paths.c guest/tags.c
   config/cluster_options.c config/file_kinds.c config/files.c
-  LIBS atl_proto PkgConfig::PROTOBUFC PkgConfig::JSONC PkgConfig::PCRE2)
+  LIBS atl_proto PkgConfig::PROTOBUFC PkgConfig::JSONC PkgConfig::PCRE2 PkgConfig::UTF8PROC)
 
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 atl_core(atl_identity access/roles.c access/acl.c access/acl_text.c access/acl_check.c access/assertion.c access/ticket.c

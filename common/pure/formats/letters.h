@@ -4,6 +4,9 @@
 
 #include "pure/base/base.h"
 
+/* Returns whether the character steers a terminal, or turns the direction of a text to disguise it. */
+bool atl_letter_is_control(int32_t code);
+
 /* Returns the size of the character at `text` if it is beyond ASCII and neither blank nor a control; else 0.
  */
 size_t atl_letter_size(const char *text, size_t left);
@@ -20,8 +23,7 @@ bool atl_letters_are_path(const char *text, size_t length);
 /* The columns of a terminal for the character that begins at `text`: 0, 1 or 2. A later byte has 0. */
 size_t atl_letter_columns(const char *text);
 
-/* Turns Latin, Greek and Cyrillic capitals into small letters. Each character keeps its place and its size.
- */
+/* Turns capitals into small letters, except the few whose small letter has another size in bytes. */
 void atl_letters_fold(char *text);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "pure/base/number.h"
 #include "pure/base/text.h"
@@ -207,26 +208,22 @@ static bool date_parts(const char *text, int parts[6])
     return true;
 }
 
-static int leap_days_through(int year)
-{
-    return year / 4 - year / 100 + year / 400;
-}
-
 bool atl_text_date(const char *text, int64_t *ret_seconds)
 {
     enum { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND };
     int at[6] = {0};
-    if (!date_parts(text, at) || at[YEAR] < 1970 || at[MONTH] < 1 || at[MONTH] > 12)
+    if (!date_parts(text, at) || at[YEAR] < 1970 || at[MINUTE] > 59 || at[SECOND] > 59)
         return false;
-    int february = 28 + leap_days_through(at[YEAR]) - leap_days_through(at[YEAR] - 1);
-    const int lengths[] = {31, february, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    if (at[DAY] < 1 || at[DAY] > lengths[at[MONTH] - 1] || at[HOUR] > 23 || at[MINUTE] > 59 ||
-        at[SECOND] > 59)
+    struct tm time = {.tm_year = at[YEAR] - 1900,
+                      .tm_mon = at[MONTH] - 1,
+                      .tm_mday = at[DAY],
+                      .tm_hour = at[HOUR],
+                      .tm_min = at[MINUTE],
+                      .tm_sec = at[SECOND]};
+    const time_t seconds = timegm(&time);
+    if (time.tm_mon != at[MONTH] - 1 ||
+        time.tm_mday != at[DAY]) /* timegm() has moved a day that does not exist */
         return false;
-    int64_t days =
-        (at[YEAR] - 1970) * 365 + leap_days_through(at[YEAR] - 1) - leap_days_through(1969) + at[DAY] - 1;
-    for (int month = 1; month < at[MONTH]; month++)
-        days += lengths[month - 1];
-    *ret_seconds = ((days * 24 + at[HOUR]) * 60 + at[MINUTE]) * 60 + at[SECOND];
+    *ret_seconds = seconds;
     return true;
 }

@@ -2,43 +2,19 @@
 #include "pure/formats/utf8.h"
 
 #include <string.h>
+#include <utf8proc.h>
 
-static bool in_range(unsigned char byte, unsigned char first, unsigned char last)
+size_t atl_utf8_read(const char *text, size_t left, int32_t *ret_code)
 {
-    return byte >= first && byte <= last;
-}
-
-/* The second byte carries the limits against overlong forms, surrogates and values past U+10FFFF. */
-static bool second_fits(unsigned char lead, unsigned char second)
-{
-    switch (lead) {
-    case 0xe0:
-        return in_range(second, 0xa0, 0xbf);
-    case 0xed:
-        return in_range(second, 0x80, 0x9f);
-    case 0xf0:
-        return in_range(second, 0x90, 0xbf);
-    case 0xf4:
-        return in_range(second, 0x80, 0x8f);
-    default:
-        return in_range(second, 0x80, 0xbf);
-    }
+    const utf8proc_ssize_t size = utf8proc_iterate((const uint8_t *)text, left < 4 ? (int)left : 4, ret_code);
+    if (size <= 0)
+        *ret_code = 0;
+    return size > 0 ? (size_t)size : 0;
 }
 
 size_t atl_utf8_step(const char *text, size_t left)
 {
-    const unsigned char *bytes = (const unsigned char *)text;
-    if (left == 0)
-        return 0;
-    if (bytes[0] < 0x80)
-        return 1;
-    size_t size = bytes[0] >= 0xf0 ? 4 : bytes[0] >= 0xe0 ? 3 : 2;
-    if (!in_range(bytes[0], 0xc2, 0xf4) || left < size || !second_fits(bytes[0], bytes[1]))
-        return 0;
-    for (size_t i = 2; i < size; i++)
-        if (!in_range(bytes[i], 0x80, 0xbf))
-            return 0;
-    return size;
+    return atl_utf8_read(text, left, &(int32_t){0});
 }
 
 static const char *skip_ascii(const char *at, const char *end)
@@ -55,24 +31,24 @@ static const char *skip_ascii(const char *at, const char *end)
     return at;
 }
 
-bool atl_utf8_valid(const char *text, size_t length)
+size_t atl_utf8_span(const char *text, size_t length)
 {
     const char *end = text + length;
-    for (const char *at = skip_ascii(text, end); at < end; at = skip_ascii(at, end)) {
-        size_t step = atl_utf8_step(at, (size_t)(end - at));
-        if (step == 0)
-            return false;
-        at += step;
-    }
-    return true;
+    const char *at = skip_ascii(text, end);
+    for (size_t step; (step = atl_utf8_step(at, (size_t)(end - at))) > 0;)
+        at = skip_ascii(at + step, end);
+    return (size_t)(at - text);
+}
+
+bool atl_utf8_valid(const char *text, size_t length)
+{
+    return atl_utf8_span(text, length) == length;
 }
 
 size_t atl_utf8_length(const char *text, size_t length)
 {
     size_t count = 0;
-    for (size_t at = 0; at < length; count++) {
-        size_t step = atl_utf8_step(text + at, length - at);
-        at += step == 0 ? 1 : step;
-    }
+    for (size_t at = 0; at < length; count++)
+        at += atl_utf8_step(text + at, length - at) ?: 1;
     return count;
 }

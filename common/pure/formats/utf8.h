@@ -8,6 +8,11 @@
  * forms, surrogates and all above U+10FFFF are). */
 size_t atl_utf8_step(const char *text, size_t left);
 
+/* Does the same, and gives the character's code. A malformed character reads as NUL. */
+size_t atl_utf8_read(const char *text, size_t left, int32_t *ret_code);
+
+/* Returns the number of bytes before the first malformed character. */
+size_t atl_utf8_span(const char *text, size_t length);
 bool atl_utf8_valid(const char *text, size_t length);
 
 /* Characters in text; each malformed byte counts as one. */

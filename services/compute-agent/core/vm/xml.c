@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "pure/formats/utf8.h"
+
 void compute_xml_done(struct compute_xml *xml)
 {
     atl_buf_done(&xml->out);
@@ -29,19 +31,9 @@ static size_t xml_sequence(const unsigned char *text)
 {
     if (text[0] < 0x80)
         return text[0] >= 0x20 || text[0] == '\t' || text[0] == '\n' || text[0] == '\r' ? 1 : 0;
-    size_t length = text[0] >= 0xf0 ? 4 : text[0] >= 0xe0 ? 3 : 2;
-    if (text[0] < 0xc2 || text[0] > 0xf4)
-        return 0;
-    uint32_t point = text[0] & (0xffU >> (length + 1));
-    for (size_t i = 1; i < length; i++) {
-        if ((text[i] & 0xc0) != 0x80) /* also stops at the terminating NUL */
-            return 0;
-        point = point << 6 | (text[i] & 0x3fU);
-    }
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    if (point < least[length] || point > 0x10ffff || (point >= 0xd800 && point <= 0xdfff))
-        return 0;
-    return point == 0xfffe || point == 0xffff ? 0 : length;
+    int32_t code = 0;
+    const size_t length = atl_utf8_read((const char *)text, strnlen((const char *)text, 4), &code);
+    return code == 0xfffe || code == 0xffff ? 0 : length;
 }
 
 static void xml_escape(struct compute_xml *xml, const char *text)
