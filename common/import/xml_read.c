@@ -81,20 +81,21 @@ enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *are
     if (size > ATL_XML_MAX_BYTES)
         return atl_fail(err, ATL_E_INVALID, NULL, "the XML text is larger than %d MiB",
                         ATL_XML_MAX_BYTES >> 20);
-    const char *text = size > 0 ? atl_text_decode(bytes, size, arena, NULL) : "";
-    if (text == NULL)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the content is not XML text");
-    for (; *text == '\n' || *text == ' ' || *text == '\t'; text++)
+    /* Editors save UTF-8 without changing the declaration, so the declaration counts only for other bytes. */
+    const bool is_utf8 = atl_text_is_utf8(bytes, size, NULL);
+    const char *text = is_utf8 ? atl_text_decode(bytes, size, arena, NULL) : bytes;
+    for (; is_utf8 && (*text == '\n' || *text == ' ' || *text == '\t'); text++)
         op.skipped_lines += *text == '\n';
-    if (*text == '\0')
+    if (is_utf8 && *text == '\0')
         return atl_fail(err, ATL_E_INVALID, NULL, "the XML text is empty");
     xmlParserCtxt *parser = LIBXML(xmlNewParserCtxt)();
     atl_assert(parser != NULL);
     parser->_private = &op;
     parser->sax->internalSubset = on_document_type;
     parser->sax->serror = (xmlStructuredErrorFunc)on_error; /* libxml2 before 2.12 lacks the const */
-    xmlDoc *document = LIBXML(xmlCtxtReadMemory)(parser, text, (int)strlen(text), NULL, "UTF-8",
-                                                 XML_PARSE_NONET | XML_PARSE_IGNORE_ENC);
+    xmlDoc *document = LIBXML(xmlCtxtReadMemory)(parser, text, (int)(is_utf8 ? strlen(text) : size), NULL,
+                                                 is_utf8 ? "UTF-8" : NULL,
+                                                 XML_PARSE_NONET | (is_utf8 ? XML_PARSE_IGNORE_ENC : 0));
     const xmlNode *top = op.error.code == ATL_OK ? LIBXML(xmlDocGetRootElement)(document) : NULL;
     if (top != NULL)
         *ret_top = copy_element(top, NULL, arena);

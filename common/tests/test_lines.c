@@ -7,14 +7,19 @@ static struct atl_arena arena;
 
 #define DECODED(bytes, warnings) atl_text_decode(bytes, sizeof(bytes) - 1, &arena, warnings)
 
-static void every_encoding_gives_the_same_text(void **)
+static void all_line_ends_give_the_same_text_and_other_encodings_are_refused(void **)
 {
+    struct atl_warnings warnings = {.arena = &arena, .file = "a.cfg"};
     const char *expected = "x\u00fc\n\u20ac\n";
-    assert_string_equal(DECODED("\xef\xbb\xbfx\u00fc\r\n\xef\xbb\xbf\u20ac\r\r\n\x1a", NULL), expected);
-    assert_string_equal(DECODED("x\xfc\r\x80\r", NULL), expected);
-    assert_string_equal(DECODED("\xff\xfex\0\xfc\0\r\0\n\0\xac\x20\n\0", NULL), expected);
-    assert_string_equal(DECODED("\0x\0\xfc\0\n\x20\xac\0\n", NULL), expected);
-    assert_string_equal(DECODED("\xfe\xff\xd8\x3d\xde\x00", NULL), "\U0001f600");
+    assert_string_equal(DECODED("\xef\xbb\xbfx\u00fc\r\n\xef\xbb\xbf\u20ac\r", NULL), expected);
+    assert_null(DECODED("a: 1\r\nname: \xc7\xd1\xb1\xdb\n", &warnings));
+    assert_non_null(strstr(warnings.items[0].text, "a.cfg:2: the file is not UTF-8 text"));
+    assert_null(DECODED("\xff\xfex\0\xfc\0", NULL));
+    assert_null(DECODED("# gr\xfcn\nkey#\xfc\n", NULL));
+    assert_string_equal(DECODED("# gr\xfcn\r\nkey # \xfc", NULL), "# gr\xfcn\nkey # \xfc");
+    assert_false(atl_text_is_utf8("# \xfc", 3, NULL));
+    assert_string_equal(atl_text_convert("\xc7\xd1", 2, "EUC-KR", &arena), "\ud55c");
+    assert_null(atl_text_convert("\xc7", 1, "EUC-KR", &arena));
 }
 
 static void warnings_name_file_line_and_word_and_are_bounded(void **)
@@ -67,7 +72,7 @@ static void sizes_dates_and_typing_errors_are_recognized(void **)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_encoding_gives_the_same_text),
+        cmocka_unit_test(all_line_ends_give_the_same_text_and_other_encodings_are_refused),
         cmocka_unit_test(warnings_name_file_line_and_word_and_are_bounded),
         cmocka_unit_test(every_separator_gives_the_same_pair),
         cmocka_unit_test(sizes_dates_and_typing_errors_are_recognized),

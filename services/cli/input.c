@@ -30,12 +30,6 @@ enum atl_code cli_ask(const char *question, struct atl_error *err)
     return ATL_OK;
 }
 
-static bool is_utf16(const struct atl_buf *bytes)
-{
-    return (unsigned char)bytes->data[0] >= 0xfe || memchr(bytes->data, '\0', bytes->length) != NULL;
-}
-
-/* UTF-16 is always read to its end, because a line feed byte may be half of a character. */
 static enum atl_code read_stream(FILE *file, const char *name, bool one_line, struct atl_buf *out,
                                  struct atl_error *err)
 {
@@ -45,7 +39,7 @@ static enum atl_code read_stream(FILE *file, const char *name, bool one_line, st
             return atl_fail(err, ATL_E_INVALID, NULL, "%s is larger than %d MiB", name,
                             INPUT_BYTES_MAX >> 20);
         atl_buf_char(out, (char)c);
-        if (c == '\n' && one_line && !is_utf16(out))
+        if (c == '\n' && one_line)
             break;
     }
     return ferror(file) ? atl_fail(err, ATL_E_INVALID, NULL, "cannot read '%s': %s", name, strerror(errno))

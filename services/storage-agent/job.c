@@ -217,9 +217,7 @@ static void read_guest(const char *path, const struct atl_file *file, void *user
     const struct search *search = user;
     if (file == NULL)
         return;
-    /* A file with a NUL may be UTF-16, where the word looks different. */
-    if (search->word == NULL || memchr(file->bytes, '\0', file->size) != NULL ||
-        memmem(file->bytes, file->size, search->word, strlen(search->word)) != NULL)
+    if (search->word == NULL || memmem(file->bytes, file->size, search->word, strlen(search->word)) != NULL)
         storage_uses_read(search->uses, path, file->bytes, file->size);
 }
 

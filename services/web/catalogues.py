@@ -33,7 +33,6 @@ def refuse_double_keys(pairs: list[tuple[str, Any]]) -> Catalogue:
 
 
 def read(path: Path) -> Catalogue:
-    """json.loads() finds the encoding of bytes itself: UTF-8 with or without a mark, or UTF-16."""
     if not LANGUAGE_TAG.fullmatch(path.stem):
         raise BadCatalogue(f"words/{path.name}: name the file after a language tag, such as de.json or pt-BR.json")
     try:

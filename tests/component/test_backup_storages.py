@@ -133,7 +133,7 @@ class BackupStorages(NodeCase):
         self.assertEqual([json.loads(line) for line in lines], [json.loads(second), json.loads(first)])
         rest.delete("/storage/vault")
         self.assertNotEqual(self.env.atoll("store", "show", "priv/storage/vault.pw", check=False).returncode, 0)
-        (self.top / "saved.key").write_text(json.dumps(json.loads(first), indent=2), encoding="utf-16", newline="\r\n")
+        (self.top / "saved.key").write_text(json.dumps(json.loads(first), indent=2), encoding="utf-8-sig", newline="\r\n")
         self.add_server("vault")
         self.env.atoll("storage", "set", "vault", "--encryption-key", f"@{self.top}/saved.key")
         self.assertEqual([(row["fingerprint"], row["current"]) for row in rest.get("/storage/vault/keys")],

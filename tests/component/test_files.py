@@ -20,7 +20,7 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB+/ anna@büro"
 
 
 def notepad(text: str) -> bytes:
-    return text.replace("\n", "\r\n").encode("utf-16")
+    return text.replace("\n", "\r\n").encode("utf-8-sig")
 
 
 class Files(unittest.TestCase):
@@ -213,6 +213,17 @@ class Files(unittest.TestCase):
         self.assertIn("ticket", Rest(self.env.node.url, self.env.ca).login("anna@pve", "pässword #1"))
         token = self.local("token", notepad(f"# test\nPVEAPIToken={self.env.token} \n"))
         self.atoll("pool", "list", "--host", self.env.node.url, "--cacert", self.env.ca, "--token-file", token)
+
+    def test_another_encoding_is_refused_with_the_way_to_convert_it(self) -> None:
+        self.plant(self.vm, b"cores: 1\n")
+        for content in ("#한글\ncores: 2\n".encode("euc-kr"), "cores: 2\n".encode("utf-16")):
+            put = self.atoll("store", "put", self.vm, self.local("vm.txt", content), "--force", code=2)
+            self.assertRegex(put.stderr, "vm.txt:1: .*not UTF-8.*iconv")
+            raw = self.atoll("store", "transact", "--operation", f"kind=put,path={self.vm},content={content.hex()}", code=2)
+            self.assertRegex(raw.stderr, "700.conf:1: .*not UTF-8.*iconv")
+            self.plant("priv/own.cfg", content)
+            self.plant("own.txt", content)
+        self.assertEqual(self.show(self.vm), "cores: 1\n")
 
     def test_lists_may_be_arrays_and_hold_blanks(self) -> None:
         self.plant(self.vm, b"cores: 1\n")

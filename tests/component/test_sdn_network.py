@@ -259,11 +259,11 @@ def check_list(bench):
 
 
 def check_interrupted_listing(bench: Bench) -> None:
-    """Links and addresses change while the agent lists them. It still makes the next bridge, from a UTF-16 file."""
+    """Links and addresses change while the agent lists them. It still makes the next bridge, from a file with a byte-order mark."""
     lines = [f"link add m{i} group 7 type veth peer name p{i}" for i in range(200)]
     lines += [f"addr add 10.77.{i // 250}.{i % 250 + 1}/32 dev m{i % 200}" for i in range(3000)]
     run("ip", "-n", bench.host, "-batch", "-", input="\n".join(lines) + "\nlink del group 7\n")
-    bench.write(FILE + "auto vmbr1\niface vmbr1 inet manual\n bridge-ports none\n", "utf-16")
+    bench.write(FILE + "auto vmbr1\niface vmbr1 inet manual\n bridge-ports none\n", "utf-8-sig")
     wait_for("the new bridge", 10, lambda: "vmbr1" in links(bench))
     bench.write(FILE)
     wait_for("its removal", 10, lambda: "vmbr1" not in links(bench))

@@ -95,7 +95,7 @@ class Storage(unittest.TestCase):
 
     def test_edited_files_work_and_auditors_see_their_warnings(self) -> None:
         self.addCleanup(self.write_storages, "")
-        self.write_storages(f"dir: hand\r\n Path = {self.top}/\r\n contnet iso\r\n is_mountpoint ja\r\n", "utf-16")
+        self.write_storages(f"dir: hand\r\n Path = {self.top}/\r\n contnet iso\r\n is_mountpoint ja\r\n", "utf-8-sig")
         for path in ("/storage", "/storage/hand", self.env.path("storage"), self.env.path("storage", "hand", "content")):
             self.assertRegex(self.warnings(path), "storage.cfg:7: 'contnet'.*\nstorage.cfg:8: 'is_mountpoint'")
         self.env.rest.wait(self.env.rest.upload(self.env.name, "disks", "import", self.top / "disk.qcow2"))

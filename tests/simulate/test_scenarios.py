@@ -32,7 +32,7 @@ class Scenarios(unittest.TestCase):
             text = file.read()
         with open(os.path.join(folder, "expected"), "rb") as file:
             expected = file.read()
-        for saved in (text.replace("\n", "\r\n").encode("utf-16"), text.replace("\n", "\r").encode("utf-8-sig"),
+        for saved in (text.replace("\n", "\r\n").encode(), text.replace("\n", "\r").encode("utf-8-sig"),
                       text.replace(" ", "\u00a0").encode()):
             run = subprocess.run([PROGRAM, "-"], input=saved, capture_output=True, timeout=60)
             self.assertEqual(run.stdout, expected, run.stderr)

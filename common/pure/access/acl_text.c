@@ -474,7 +474,7 @@ static void sort_rules(struct atl_acl *acl)
     acl->rule_count = kept;
 }
 
-/* A zero byte invalidates only its line, not the whole file. */
+/* A byte that is not text invalidates only its line, not the whole file. */
 static char *decode_text(const char *text, size_t size, struct atl_arena *arena,
                          struct atl_warnings *warnings)
 {
@@ -486,8 +486,8 @@ static char *decode_text(const char *text, size_t size, struct atl_arena *arena,
     for (size_t at = 0; at < size; number++) {
         const char *end = memchr(copy + at, '\n', size - at);
         size_t length = end != NULL ? (size_t)(end - copy) - at : size - at;
-        if (memchr(copy + at, '\0', length) != NULL) {
-            atl_warnings_add(warnings, number, NULL, "the line holds a zero byte and is dropped");
+        if (!atl_text_is_utf8(copy + at, length, NULL)) {
+            atl_warnings_add(warnings, number, NULL, "the line is not UTF-8 text and is dropped");
             memset(copy + at, ' ', length);
         }
         at += length + 1;

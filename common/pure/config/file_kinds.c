@@ -25,6 +25,7 @@
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/site/v1/site.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
+#include "pure/base/text.h"
 
 #define MAPPING "Mapping.Audit Mapping.Use Mapping.Modify"
 #define OF_SDN  .privileges = "SDN.Audit SDN.Allocate", .status_path = "/sdn", .writers = "sdn-agent"
@@ -417,4 +418,10 @@ const struct atl_file_kind *atl_file_kind_of(const char *path)
         if (atl_path_matches(kind->path, path))
             return kind;
     return NULL;
+}
+
+bool atl_file_must_be_utf8(const char *path)
+{
+    const struct atl_file_kind *kind = atl_file_kind_of(path);
+    return kind != NULL && kind->form != ATL_FORM_NAME && !atl_text_begins(path, "priv/");
 }

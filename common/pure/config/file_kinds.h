@@ -63,6 +63,9 @@ extern const struct atl_file_kind atl_file_kinds[];
 /* Returns NULL for a path without a row. */
 const struct atl_file_kind *atl_file_kind_of(const char *path);
 
+/* Returns whether Atoll parses the file, which must therefore be UTF-8. Files in priv/ never count. */
+bool atl_file_must_be_utf8(const char *path);
+
 /* In the pattern, '*' stands for one name. */
 bool atl_path_matches(const char *pattern, const char *path);
 

@@ -1,5 +1,5 @@
 /*
- * The reader for text that users edit. It handles encodings, line ends, blanks, separators and comments; the
+ * The reader for text that users edit. It handles line ends, blanks, separators and comments; the
  * caller interprets the words. The caller must also limit the size of the input: the reader needs up to three
  * times as much memory, and linear time.
  */
@@ -10,11 +10,17 @@
 #include "pure/formats/warnings.h" /* IWYU pragma: export */
 
 /*
- * Returns the bytes as UTF-8 with LF line ends and without byte-order marks. Accepts UTF-8 and UTF-16, both
- * with or without a mark, and CRLF or CR. Bytes that are not UTF-8 are read as Windows-1252, which includes
- * Latin-1. Returns NULL and adds a warning if the bytes are not text. warnings may be NULL.
+ * Returns UTF-8 text with LF line ends and without byte-order marks. Returns NULL and adds a warning if the
+ * bytes are not UTF-8 text. A comment may have other bytes, and keeps them, because the host's own files are
+ * read this way too. warnings may be NULL.
  */
 char *atl_text_decode(const void *bytes, size_t size, struct atl_arena *arena, struct atl_warnings *warnings);
+
+/* Returns whether all bytes are UTF-8 text, also those of comments. Otherwise it adds a warning. */
+bool atl_text_is_utf8(const void *bytes, size_t size, struct atl_warnings *warnings);
+
+/* Converts text whose encoding is known to UTF-8. Returns NULL if the bytes are not text in that encoding. */
+char *atl_text_convert(const void *bytes, size_t size, const char *encoding, struct atl_arena *arena);
 
 struct atl_lines {
     char *rest;

@@ -1,87 +1,54 @@
-/* Turns the bytes of a text file into UTF-8 with LF line ends. */
+/* Checks that the bytes of a text file are UTF-8, and gives them LF line ends. */
+#include <iconv.h>
 #include <string.h>
 
-#include "pure/base/buf.h"
 #include "pure/formats/lines.h"
 #include "pure/formats/utf8.h"
 
-enum encoding { BYTES, UTF16_LITTLE, UTF16_BIG };
-
-/* Windows-1252 differs from Latin-1 in the range 0x80 to 0x9f. */
-static const uint16_t windows_1252[32] = {
-    0x20ac, 0x0081, 0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021, 0x02c6, 0x2030, 0x0160,
-    0x2039, 0x0152, 0x008d, 0x017d, 0x008f, 0x0090, 0x2018, 0x2019, 0x201c, 0x201d, 0x2022,
-    0x2013, 0x2014, 0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0x009d, 0x017e, 0x0178,
-};
-
-/* Without a mark, the zero half of the first two characters shows UTF-16. */
-static enum encoding encoding_of(const unsigned char *bytes, size_t size)
-{
-    if (size >= 2 && bytes[0] == 0xff && bytes[1] == 0xfe)
-        return UTF16_LITTLE;
-    if (size >= 2 && bytes[0] == 0xfe && bytes[1] == 0xff)
-        return UTF16_BIG;
-    if (size >= 4 && bytes[0] != 0 && bytes[1] == 0 && bytes[3] == 0)
-        return UTF16_LITTLE;
-    if (size >= 4 && bytes[0] == 0 && bytes[1] != 0 && bytes[2] == 0)
-        return UTF16_BIG;
-    return BYTES;
-}
-
-static void add_character(struct atl_buf *out, uint32_t code)
-{
-    static const unsigned char lead[] = {0, 0xc0, 0xe0, 0xf0};
-    unsigned more = (unsigned)((code >= 0x80) + (code >= 0x800) + (code >= 0x10000));
-    atl_buf_char(out, (char)(lead[more] | (code >> (6 * more))));
-    for (; more > 0; more--)
-        atl_buf_char(out, (char)(0x80 | ((code >> (6 * (more - 1))) & 0x3f)));
-}
-
-static uint32_t unit_at(const unsigned char *bytes, enum encoding encoding)
-{
-    return encoding == UTF16_BIG ? (uint32_t)bytes[0] << 8 | bytes[1] : (uint32_t)bytes[1] << 8 | bytes[0];
-}
-
-/* Both converters stop at the first fault and return false. */
-static bool from_utf16(const unsigned char *bytes, size_t size, enum encoding encoding, struct atl_buf *out)
-{
-    for (size_t at = 0; at + 1 < size; at += 2) {
-        uint32_t code = unit_at(bytes + at, encoding);
-        uint32_t next = at + 3 < size ? unit_at(bytes + at + 2, encoding) : 0;
-        if ((code & 0xfc00) == 0xd800 && (next & 0xfc00) == 0xdc00) {
-            code = 0x10000 + ((code & 0x3ff) << 10) + (next & 0x3ff);
-            at += 2;
-        } else if (code == 0 || (code & 0xf800) == 0xd800) {
-            return false;
-        }
-        add_character(out, code);
-    }
-    return size % 2 == 0;
-}
-
-static bool from_bytes(const unsigned char *bytes, size_t size, struct atl_buf *out)
-{
-    size_t copied = 0;
-    size_t at = 0;
-    while (at < size && bytes[at] != 0) {
-        size_t step = bytes[at] < 0x80 ? 1 : atl_utf8_step((const char *)bytes + at, size - at);
-        at += step;
-        if (step > 0)
-            continue;
-        atl_buf_add(out, bytes + copied, at - copied);
-        add_character(out, bytes[at] < 0xa0 ? windows_1252[bytes[at] & 0x1f] : bytes[at]);
-        copied = ++at;
-    }
-    atl_buf_add(out, bytes + copied, at - copied);
-    return at == size;
-}
-
-/* Joined files have a mark at the start of later lines too. A file converted twice has CR CR LF. */
-static uint32_t unify_lines(char *text)
+static uint32_t count_lines(const char *bytes, size_t size)
 {
     uint32_t lines = 1;
+    for (size_t i = 0; i < size; i++)
+        lines += bytes[i] == '\n' || (bytes[i] == '\r' && bytes[i + 1] != '\n');
+    return lines;
+}
+
+static void warn_of_encoding(const char *bytes, size_t fault, struct atl_warnings *warnings)
+{
+    atl_warnings_add(warnings, count_lines(bytes, fault), NULL,
+                     "the file is not UTF-8 text; save it as UTF-8, or convert it with "
+                     "'iconv -f ITS-ENCODING -t UTF-8'");
+}
+
+bool atl_text_is_utf8(const void *bytes, size_t size, struct atl_warnings *warnings)
+{
+    const size_t good = size > 0 ? atl_utf8_span(bytes, strnlen(bytes, size)) : 0;
+    if (good < size)
+        warn_of_encoding(bytes, good, warnings);
+    return good == size;
+}
+
+/* Returns the offset of the first NUL, or of the first malformed character outside a comment, or the size. */
+static size_t find_fault(const char *bytes, size_t size)
+{
+    size = strnlen(bytes, size);
+    for (size_t at = 0;;) {
+        const size_t fault = at + atl_utf8_span(bytes + at, size - at);
+        bool is_comment = false;
+        for (size_t i = fault; fault < size && i > at && strchr("\r\n", bytes[i - 1]) == NULL; i--)
+            is_comment |= bytes[i - 1] == '#' && (i == 1 || strchr(" \t\r\n", bytes[i - 2]) != NULL);
+        if (!is_comment)
+            return fault;
+        for (at = fault; at < size && strchr("\r\n", bytes[at]) == NULL;)
+            at++;
+    }
+}
+
+/* Joined files have a byte-order mark at the start of later lines too. */
+static void unify_lines(char *text)
+{
     char *to = text;
-    for (const char *at = text;; lines++) {
+    for (const char *at = text;;) {
         while (strncmp(at, "\xef\xbb\xbf", 3) == 0)
             at += 3;
         const size_t length = strcspn(at, "\r\n");
@@ -90,46 +57,39 @@ static uint32_t unify_lines(char *text)
         at += length;
         if (*at == '\0')
             break;
-        if (strncmp(at, "\r\r\n", 3) == 0)
-            at++;
+        at += strncmp(at, "\r\r\n", 3) == 0; /* a file that was converted twice */
         at += at[0] == '\r' && at[1] == '\n' ? 2 : 1;
         *to++ = '\n';
     }
-    while (to > text && to[-1] == '\x1a') /* the end-of-file mark of DOS */
-        to--;
     *to = '\0';
-    return lines;
-}
-
-/* Most files are ASCII with LF line ends, and need no conversion. */
-static bool is_plain_ascii(const char *bytes, size_t size)
-{
-    uint64_t bits = 0;
-    memcpy(&bits, bytes, size % sizeof bits);
-    for (size_t at = size % sizeof bits; at < size; at += sizeof bits) {
-        uint64_t word = 0;
-        memcpy(&word, bytes + at, sizeof word);
-        bits |= word;
-    }
-    return (bits & UINT64_C(0x8080808080808080)) == 0 && bytes[size - 1] != '\x1a' &&
-           memchr(bytes, '\0', size) == NULL && memchr(bytes, '\r', size) == NULL;
 }
 
 char *atl_text_decode(const void *bytes, size_t size, struct atl_arena *arena, struct atl_warnings *warnings)
 {
     if (size == 0)
         return atl_arena_strdup(arena, "");
-    if (is_plain_ascii(bytes, size))
-        return atl_arena_strndup(arena, bytes, size);
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    (void)atl_buf_reserve(&out, size);
-    enum encoding encoding = encoding_of(bytes, size);
-    bool whole = encoding == BYTES ? from_bytes(bytes, size, &out) : from_utf16(bytes, size, encoding, &out);
-    char *text = atl_arena_strndup(arena, out.data, out.length);
-    uint32_t last = unify_lines(text);
-    if (whole)
-        return text;
-    atl_warnings_add(warnings, last, NULL, "the file holds %s; save it as UTF-8 text",
-                     encoding == BYTES ? "a NUL byte" : "a NUL or invalid UTF-16");
-    return NULL;
+    const size_t fault = find_fault(bytes, size);
+    if (fault < size) {
+        warn_of_encoding(bytes, fault, warnings);
+        return NULL;
+    }
+    char *text = atl_arena_strndup(arena, bytes, size);
+    if (strpbrk(text, "\r\xef") != NULL)
+        unify_lines(text);
+    return text;
+}
+
+char *atl_text_convert(const void *bytes, size_t size, const char *encoding, struct atl_arena *arena)
+{
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if (converter == (iconv_t)-1)
+        return NULL;
+    size_t room = 4 * size;
+    char *text = atl_arena_alloc(arena, room + 1);
+    char *from = (char *)(uintptr_t)bytes;
+    char *to = text;
+    const bool is_whole = size == 0 || iconv(converter, &from, &size, &to, &room) != (size_t)-1;
+    (void)iconv_close(converter);
+    *to = '\0';
+    return is_whole && text + strlen(text) == to ? text : NULL;
 }

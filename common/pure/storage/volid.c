@@ -113,7 +113,7 @@ bool atl_volid_named(const char *text, size_t size, const char *volid)
     const char *name = own_name(volid);
     if (name == NULL || size == 0)
         return false;
-    if (memmem(text, size, name, strlen(name)) == NULL && memchr(text, '\0', size) == NULL) /* NUL: UTF-16 */
+    if (memmem(text, size, name, strlen(name)) == NULL)
         return false;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_lines lines;

@@ -34,6 +34,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         atl_assert(warnings.count == 1);
         return 0;
     }
+    if (!atl_text_is_utf8(data, size, NULL)) /* only a comment has other bytes */
+        return 0;
     const char *again = atl_text_decode(lines.rest, strlen(lines.rest), &arena, NULL);
     atl_assert(again != NULL && strcmp(again, lines.rest) == 0);
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {

@@ -80,12 +80,14 @@ class Answers(unittest.TestCase):
         self.assertEqual(found.network.macs, ("52:54:00:aa:00:01",))
 
     def test_a_file_means_the_same_however_it_was_saved(self) -> None:
-        for data in (CLUSTER.encode("utf-8-sig"), CLUSTER.replace("\n", "\r\n").encode("utf-16"),
+        for data in (CLUSTER.encode("utf-8-sig"), CLUSTER.replace("\n", "\r\n").encode(),
                      CLUSTER.replace("\n", "\r").encode(), b"# gr\xfcn\n" + CLUSTER.encode(),
                      json.dumps(tomllib.loads(CLUSTER)).encode()):
             self.assertEqual(answers.read(data, ZONES), answers.read(CLUSTER.encode(), ZONES))
         with self.assertRaisesRegex(Refusal, "line 8: global.root-password: .*UTF-8"):
             answers.read(CLUSTER.encode("latin-1"), ZONES)
+        with self.assertRaisesRegex(Refusal, "not UTF-8 text.*iconv"):
+            answers.read(CLUSTER.encode("utf-16"), ZONES)
 
     def test_an_error_names_the_line_and_the_key(self) -> None:
         for old, new, expected in (

@@ -10,7 +10,7 @@ static void a_password_keeps_its_blanks_and_loses_its_encoding(void **)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_warnings warnings = {.arena = &arena};
     assert_string_equal(cli_text_password(BYTES("\xef\xbb\xbf#x y\r\n\r\n"), &warnings), "#x y");
-    assert_string_equal(cli_text_password(BYTES("\xff\xfep\0w\0\r\0\n\0"), &warnings), "pw");
+    assert_string_equal(cli_text_password(BYTES("\xef\xbb\xbfpw\r\n"), &warnings), "pw");
     assert_int_equal(warnings.count, 0);
     assert_string_equal(cli_text_password(BYTES("\npw \nmore"), &warnings), "pw ");
     assert_int_equal(warnings.count, 2);

@@ -34,26 +34,29 @@ static enum atl_code save_tree(struct config_service *config, const struct confi
     return ATL_OK;
 }
 
+/* Another node may write one of the files meanwhile. The transaction then fails, and is planned again. */
+static void submit_ops(struct config_service *config, const char *step, const struct config_ops *ops,
+                       config_store_done_fn *fn, void *user)
+{
+    struct config_txn txn = config_ops_txn(ops, 0);
+    struct config_compare *compares = atl_arena_array(ops->arena, struct config_compare, txn.op_count);
+    for (size_t i = 0; i < txn.op_count; i++)
+        compares[i] = config_tree_unchanged(config_store_tree(config->store), txn.ops[i].path);
+    txn.compares = compares;
+    txn.compare_count = txn.op_count;
+    atl_log(ATL_NOTICE, "migration", "%s: changing %zu files", step, txn.op_count);
+    config_store_txn(config->store, &txn, NULL, fn, user);
+}
+
 /* Submits the next transaction of the migrations. Returns false if the tree needs none. */
 static bool submit_step(struct config_service *config, config_store_done_fn *fn, void *user)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct config_ops ops = {.arena = &arena};
-    const struct config_tree *tree = config_store_tree(config->store);
-    const char *step = config_migration_plan(tree, ATL_STORED_FORMAT, &ops);
-    if (step == NULL)
-        return false;
-
-    /* Another node may write one of these files meanwhile. The step then fails, and is planned again. */
-    struct config_txn txn = config_ops_txn(&ops, 0);
-    struct config_compare *compares = atl_arena_array(&arena, struct config_compare, txn.op_count);
-    for (size_t i = 0; i < txn.op_count; i++)
-        compares[i] = config_tree_unchanged(tree, txn.ops[i].path);
-    txn.compares = compares;
-    txn.compare_count = txn.op_count;
-    atl_log(ATL_NOTICE, "migration", "%s: changing %zu files", step, txn.op_count);
-    config_store_txn(config->store, &txn, NULL, fn, user);
-    return true;
+    const char *step = config_migration_plan(config_store_tree(config->store), ATL_STORED_FORMAT, &ops);
+    if (step != NULL)
+        submit_ops(config, step, &ops, fn, user);
+    return step != NULL;
 }
 
 /* --- the start --- */
@@ -248,6 +251,25 @@ static bool leads_whole_cluster(const struct config_cluster *cluster)
     return now->count > 0 && online.count == now->count && atl_node_leads(cluster->node_files.node, &online);
 }
 
+static void on_encodings_stored(const struct config_store_result *result, void *user)
+{
+    pause_attempts(user, result->code == ATL_OK ? 0 : RETRY_TICKS);
+}
+
+/* Converts files to UTF-8 without waiting for the other nodes, because this node cannot read them otherwise.
+ */
+static bool convert_encodings(struct config_format *format)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct config_ops ops = {.arena = &arena};
+    config_migrate_encodings(config_store_tree(format->cluster->config->store), &ops);
+    if (ops.count == 0)
+        return false;
+    format->phase = PHASE_MIGRATING;
+    submit_ops(format->cluster->config, "encodings of files", &ops, on_encodings_stored, format);
+    return true;
+}
+
 void config_format_tick(struct config_format *format)
 {
     const struct config_cluster *cluster = format->cluster;
@@ -258,7 +280,7 @@ void config_format_tick(struct config_format *format)
         format->pause_ticks--;
         return;
     }
-    if (!leads_whole_cluster(cluster))
+    if (convert_encodings(format) || !leads_whole_cluster(cluster))
         return;
     format->phase = PHASE_ASKING;
     format->next_node = 0;

@@ -6,6 +6,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "cluster/cluster.h"
 #include "core/tree/faults.h"
+#include "pure/config/file_kinds.h"
 #include "pure/formats/lines.h"
 #include "tree/cache_text.h"
 
@@ -135,6 +136,8 @@ enum atl_code config_handle_put(struct config_service *config, struct atl_reques
     ProtobufCBinaryData content = put->content;
     if (!admit_path(request, put->path) || !admit_node(config, request, put->path, put->force))
         return ATL_OK;
+    if (atl_file_must_be_utf8(put->path) && !atl_text_is_utf8(content.data, content.len, &warnings))
+        return atl_fail(err, ATL_E_INVALID, "content", "%s", warnings.items[0].text);
     bool checked = config_file_check(put->path, content.data, content.len, &warnings);
     if (content.len == 0 && !put->force) /* a failed export must not erase the configuration */
         atl_warnings_add(&warnings, 0, NULL, "the file is empty");

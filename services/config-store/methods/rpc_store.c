@@ -8,6 +8,7 @@
 #include "config.h"
 #include "core/tree/claims.h"
 #include "core/tree/dangling.h"
+#include "core/tree/encoding.h"
 #include "core/tree/guest_identities.h"
 #include "core/tree/ha_guard.h"
 #include "core/tree/options.h"
@@ -465,6 +466,9 @@ static enum atl_code build_txn(struct config_service *config, const struct atl_p
     if (code == ATL_OK && strcmp(service, "compute-agent") == 0)
         code = config_pool_guard_txn(config, message, txn, ops, arena, err);
     bool is_mount = strcmp(service, "config-fs") == 0;
+    const bool is_by_editor = is_mount || strcmp(service, "cli") == 0;
+    if (code == ATL_OK && is_by_editor)
+        code = config_txn_check_encoding(config_store_ahead(config->store), txn, err);
     if (code == ATL_OK && is_mount)
         code = config_mount_guard_txn(config, txn, arena, err);
     if (code != ATL_OK)
@@ -479,7 +483,7 @@ static enum atl_code build_txn(struct config_service *config, const struct atl_p
     struct config_removal removal = {.arena = arena,
                                      .ops = ops,
                                      .op_count = txn->op_count,
-                                     .is_by_editor = is_mount || strcmp(service, "cli") == 0,
+                                     .is_by_editor = is_by_editor,
                                      .keeps_references =
                                          message->keeps_references ||
                                          (strcmp(service, "config-store") == 0 && caller->task != NULL)};

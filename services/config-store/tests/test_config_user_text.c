@@ -30,7 +30,7 @@ static void clear_spellings_are_taken_without_a_warning(void **)
         {"  USER : anna@PVE : Yes : never : : : : : :", ANNA},
         {"user:anna@pve:1:0:::::: # note: ours\n", ANNA "# note: ours\n"},
         {"user:anna@pve:1:0 # ours\n", ANNA "# ours\n"},
-        {"user:anna@pve:1:2027-01-31:M\xfcller:\n", "user:anna@pve:1:1801353600:M%C3%BCller:::::\n"},
+        {"user:anna@pve:1:2027-01-31:M\u00fcller:\n", "user:anna@pve:1:1801353600:M%C3%BCller:::::\n"},
         {"user:anna@pve:1:2027-01-31 01:00:05:Anna:\n", "user:anna@pve:1:1801357205:Anna:::::\n"},
         {"role:Look:vm.audit, SYS.AUDIT:\n", "role:Look:Sys.Audit,VM.Audit:\n"},
         {ANNA "ACL: true : /VMS/100/ : anna@PVE : noaccess\n", ANNA "acl:1:/vms/100:anna@pve:NoAccess:\n"},
@@ -39,10 +39,9 @@ static void clear_spellings_are_taken_without_a_warning(void **)
         assert_string_equal(rewrite(cases[i][0], strlen(cases[i][0])), cases[i][1]);
         assert_int_equal(warnings.count, 0);
     }
-    char wide[2 * sizeof ANNA] = "\xff\xfe";
-    for (size_t i = 0; i < strlen(ANNA); i++)
-        wide[2 + 2 * i] = ANNA[i];
-    assert_string_equal(rewrite(wide, sizeof wide), ANNA);
+    static const char latin[] = ANNA "user:otto@pve:1:0:M\xfcller:\n"; /* it costs only its own line */
+    assert_string_equal(rewrite(latin, strlen(latin)), ANNA);
+    assert_int_equal(warnings.count, 1);
 }
 
 static void entries_from_the_api_are_read_unchanged(void **)

@@ -242,7 +242,7 @@ void storage_server_write(struct storage_job *job, const struct storage_server_c
             atl_txn_absent(txn, path);
         if (old != NULL && strcmp(files[i].suffix, "enc") == 0 &&
             (is_removed || strcmp(old->bytes, files[i].text) != 0))
-            retire_key(job, atl_text_decode(old->bytes, old->size, &job->arena, NULL), txn);
+            retire_key(job, atl_text_decode(old->bytes, old->size, &job->arena, NULL) ?: old->bytes, txn);
         if (!is_removed)
             atl_txn_put(txn, path, files[i].text, strlen(files[i].text));
         else if (old != NULL)

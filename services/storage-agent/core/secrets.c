@@ -46,10 +46,16 @@ static const char *without_returns(char *text)
     return text;
 }
 
+/* A secret that is not UTF-8 keeps its bytes, so that it never counts as missing. */
+static char *read_secret(const void *bytes, size_t size, struct atl_arena *arena)
+{
+    return atl_text_decode(bytes, size, arena, NULL) ?: atl_arena_strndup(arena, bytes, size);
+}
+
 const char *storage_credential_read(const char *type, const void *bytes, size_t size, struct atl_arena *arena)
 {
     static const char key[] = "password=";
-    char *text = atl_text_decode(bytes, size, arena, NULL);
+    char *text = read_secret(bytes, size, arena);
     if (atl_storage_type_of(type)->is_ceph)
         return text;
     if (atl_storage_type_of(type)->credential == ATL_STORAGE_SSH_KEY)
@@ -63,7 +69,7 @@ void storage_secrets_add(struct storage_config *config, const char *path, const 
 {
     const char *name = path + strlen(STORAGE_SECRETS);
     struct storage_keyring *keyring = config->keyring;
-    char *text = atl_text_decode(bytes, size, arena, NULL);
+    char *text = read_secret(bytes, size, arena);
     if (ends_with(name, ".enc")) {
         ATL_APPEND(arena, keyring->keys, keyring->count, &keyring->capacity,
                    (struct storage_key){.text = text, .is_retired = strchr(name, '/') != NULL});

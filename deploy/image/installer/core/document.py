@@ -1,5 +1,4 @@
 """Reads an answer file as tables with typed keys, and finds the line of a key for an error."""
-import codecs
 import difflib
 import json
 import re
@@ -25,11 +24,10 @@ def decode(data: bytes) -> str:
     """A comment may be in any encoding. Table.text() refuses a value that is not in UTF-8."""
     if len(data) > MAX_BYTES:
         raise Refusal(f"the file is larger than {MAX_BYTES >> 10} KiB")
-    is_utf16 = data[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
-    text = data.decode("utf-16" if is_utf16 else "utf-8-sig", "replace")
+    text = data.decode("utf-8-sig", "replace")
     if "\0" in text:
-        raise Refusal("the file has NUL bytes; save it as text in UTF-8")
-    return re.sub(r"\r+\n|\r", "\n", text).rstrip("\x1a")
+        raise Refusal("the file is not UTF-8 text; save it as UTF-8, or convert it with 'iconv -f ITS-ENCODING -t UTF-8'")
+    return re.sub(r"\r+\n|\r", "\n", text)
 
 
 def explain_syntax(text: str, error: Exception) -> Refusal:

@@ -34,7 +34,7 @@ enum atl_code config_name_check(const char *field, const char *name, struct atl_
 static bool reads_back(const char *id, struct atl_arena *arena)
 {
     const char *decoded = atl_text_decode(id, strlen(id), arena, NULL);
-    struct atl_list words = atl_list_from_text(decoded, arena);
+    struct atl_list words = atl_list_from_text(decoded ?: "", arena);
     return words.count == 1 && strcmp(words.items[0], id) == 0;
 }
 

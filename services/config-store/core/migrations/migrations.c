@@ -12,6 +12,7 @@ static const struct {
     const char *name;
     config_migration_fn *plan;
 } migrations[] = {
+    {6, "encodings of files", config_migrate_encodings}, /* the others read only UTF-8 */
     {6, "identities of guests", config_migrate_identities},
     {6, "defaults of realms", config_migrate_realms},
     {6, "switches of the firewall", config_migrate_firewall_switches},

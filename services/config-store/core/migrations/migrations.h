@@ -40,6 +40,7 @@ enum atl_code config_migrate_tree(struct config_tree *tree, uint32_t target,
 
 /* The migrations. Each one may stop after CONFIG_TXN_OPS_MAX changes, because it is called again. */
 typedef void config_migration_fn(const struct config_tree *tree, struct config_ops *ops);
+config_migration_fn config_migrate_encodings; /* its result is valid in every format, so it need not wait */
 config_migration_fn config_migrate_identities;
 config_migration_fn config_migrate_realms;
 config_migration_fn config_migrate_firewall_switches;

@@ -17,7 +17,7 @@ struct identity_search {
     uint32_t vmid;
 };
 
-/* Keeps the bytes if an added line suits their encoding. Returns NULL if they are not text. */
+/* Keeps the bytes if an added line suits their line ends. Returns NULL if they are not text. */
 static const char *text_for_identity(const uint8_t *bytes, size_t size, struct atl_arena *arena)
 {
     if (size > 0 && memchr(bytes, '\0', size) == NULL && memchr(bytes, '\n', size) != NULL)

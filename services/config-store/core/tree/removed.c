@@ -187,14 +187,14 @@ struct round {
     uint64_t kinds;
 };
 
-/* Most files need not be parsed. One with a NUL may be UTF-16. */
+/* Most files need not be parsed. */
 static bool may_name_any(const struct round *round, struct text text)
 {
     for (size_t i = 0; i < round->gone.count && i < SEARCHED_NAMES_MAX; i++)
         if (memmem(text.bytes, text.size, round->gone.items[i].name, strlen(round->gone.items[i].name)) !=
             NULL)
             return true;
-    return round->gone.count > SEARCHED_NAMES_MAX || memchr(text.bytes, '\0', text.size) != NULL;
+    return round->gone.count > SEARCHED_NAMES_MAX;
 }
 
 /* A tenant who deletes a guest must not learn the ids of other tenants' guests. */

@@ -83,7 +83,7 @@ enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct at
     struct atl_error extent_error = {0}; /* reported last: a setting may explain it better */
     struct atl_lines lines = {0};
     if (size >= IMPORTER_DESCRIPTOR_MAX ||
-        atl_lines_init(&lines, bytes, size > 0 ? strnlen(bytes, size) : 0, arena, NULL) != ATL_OK)
+        importer_vmx_lines(&lines, bytes, size > 0 ? strnlen(bytes, size) : 0, arena) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not the descriptor of a flat disk; " CLONE_IT);
 
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {

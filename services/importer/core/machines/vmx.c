@@ -93,12 +93,29 @@ static enum atl_code drop_repeats(struct reader *r, struct atl_error *err)
     return ATL_OK;
 }
 
+enum atl_code importer_vmx_lines(struct atl_lines *lines, const void *bytes, size_t size,
+                                 struct atl_arena *arena)
+{
+    if (atl_lines_init(lines, bytes, size, arena, NULL) == ATL_OK)
+        return ATL_OK;
+    char *rest = atl_arena_strndup(arena, bytes, size);
+    for (char *line, *key, *value; (line = strsep(&rest, "\r\n")) != NULL;) {
+        if (!importer_vmx_split(line, &key, &value) || strcasecmp(key + (key[0] == '.'), "encoding") != 0)
+            continue;
+        const char *text = strchr(value, '/') == NULL ? atl_text_convert(bytes, size, value, arena) : NULL;
+        return text != NULL ? atl_lines_init(lines, text, strlen(text), arena, NULL) : ATL_E_INVALID;
+    }
+    return ATL_E_INVALID;
+}
+
 static enum atl_code read_settings(struct reader *r, const void *bytes, size_t size, struct atl_error *err)
 {
     struct atl_lines lines = {0};
     size_t capacity = 0;
-    if (size >= IMPORTER_VMX_MAX || atl_lines_init(&lines, bytes, size, r->arena, NULL) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a text of less than 1 MiB");
+    if (size >= IMPORTER_VMX_MAX || importer_vmx_lines(&lines, bytes, size, r->arena) != ATL_OK)
+        return atl_fail(
+            err, ATL_E_INVALID, NULL,
+            "the file is not a text of less than 1 MiB, in UTF-8 or in the encoding that it declares");
 
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
         char *key = NULL;

@@ -3,6 +3,7 @@
 #define IMPORTER_CORE_MACHINES_VMX_H
 
 #include "import/format/machine.h"
+#include "pure/formats/lines.h"
 
 constexpr int IMPORTER_VMX_MAX = 1 << 20;
 
@@ -15,5 +16,9 @@ enum atl_code importer_vmx_read(const void *bytes, size_t size, struct atl_machi
 
 /* Splits a line `key = "value"` in place. Returns false for any other line. Disk descriptors use it too. */
 bool importer_vmx_split(char *line, char **ret_key, char **ret_value);
+
+/* Does the work of atl_lines_init() for a file of VMware, which may declare another encoding than UTF-8. */
+enum atl_code importer_vmx_lines(struct atl_lines *lines, const void *bytes, size_t size,
+                                 struct atl_arena *arena);
 
 #endif

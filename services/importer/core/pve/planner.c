@@ -112,7 +112,7 @@ struct config_doc *importer_read(struct importer_import *import, const struct im
     struct atl_warnings warnings = importer_warnings(import);
     struct config_doc *doc = config_doc_read(file->path, file->bytes, file->size, import->arena);
     if (doc->is_unreadable) {
-        importer_note(import, IMPORTER_ERROR, 0, "the file is not text, or is too large");
+        importer_note(import, IMPORTER_ERROR, 0, "the file is not UTF-8 text, or is too large");
         return NULL;
     }
 
