@@ -10,7 +10,7 @@ atl_core(atl_pure
   codec/audit.c codec/codec_encode.c codec/codec_fields.c codec/codec_guest.c codec/codec_json.c codec/codec_lenient.c
   codec/codec_message.c codec/codec_params.c codec/codec_parse.c codec/codec_property.c codec/codec_rows.c
   codec/codec_sections.c codec/codec_setting.c codec/codec_text.c codec/codec_validate.c codec/contract.c
-  codec/guest_identity.c codec/json_write.c codec/newer.c codec/preview.c codec/remote.c codec/workers.c
+  codec/guest_file.c codec/guest_identity.c codec/json_write.c codec/newer.c codec/preview.c codec/remote.c codec/workers.c
   storage/archive_name.c storage/ceph.c storage/claim.c storage/pve_limits.c storage/qcow2.c storage/retention.c
   storage/smart.c storage/storage_map.c storage/storage_types.c storage/volid.c storage/worker_error.c storage/worker_verb.c
   guest/hardware.c guest/lxc_keys.c guest/mount_paths.c guest/tags.c

@@ -13,6 +13,7 @@
 #include "task/request.h"
 #include "tree/cache_text.h"
 #include "worker/worker.h"
+#include "pure/codec/guest_file.h"
 
 /* Each request to storage-worker has the credential, so a changed one takes effect at once. */
 static void read_credential(const struct storage_agent *agent, struct storage_definition *storage,
@@ -217,7 +218,7 @@ static void read_guest(const char *path, const struct atl_file *file, void *user
     const struct search *search = user;
     if (file == NULL)
         return;
-    if (search->word == NULL || memmem(file->bytes, file->size, search->word, strlen(search->word)) != NULL)
+    if (search->word == NULL || atl_guest_file_may_name(file->bytes, file->size, search->word))
         storage_uses_read(search->uses, path, file->bytes, file->size);
 }
 

@@ -8,7 +8,7 @@ FIELD_FLAGS = [("numbered", "ATL_F_NUMBERED"), ("inline", "ATL_F_INLINE"), ("def
                ("secret", "ATL_F_SECRET"), ("not_implemented", "ATL_F_NOT_IMPLEMENTED"), ("as_string", "ATL_F_AS_STRING"),
                ("raw_json", "ATL_F_RAW_JSON"), ("only_in", "ATL_F_ONLY_IN"), ("as_json_bool", "ATL_F_JSON_BOOL"),
                ("mebibytes", "ATL_F_MEBIBYTES"), ("null_if_empty", "ATL_F_NULL_IF_EMPTY")]
-TRAITS = ("survives_rollback", "holds_volume", "in_cloud_init", "names_host_object")
+TRAITS = ("survives_rollback", "in_cloud_init", "names_host_object")
 DEFAULT_DEADLINE_MS = 30000
 
 
@@ -127,6 +127,8 @@ def field_text(writer, field):
         members.append(f".sub = &{field.sub.symbol}")
     if field.text("unit"):
         members.append(f".unit = ATL_UNIT_{model.UNITS[field.text('unit')]}")
+    if field.text("volume"):
+        members.append(f".volume = ATL_VOLUME_{model.VOLUME_ROLES[field.text('volume')]}")
     if field.text("separator"):
         members.append(f".separator = '{field.text('separator')}'")
     return "    {" + ", ".join(members) + "},"
@@ -245,6 +247,13 @@ def source(stem, contract, messages, services):
     return "\n".join(lines + writer.lines) + "\n"
 
 
+def volume_keys(contract: model.Contract) -> list[str]:
+    keys = {(field.name.rstrip("0123456789"), model.VOLUME_ROLES[field.text("volume")])
+            for message in contract.messages.values() for field in message.fields if field.text("volume")}
+    rows = [f"    {{{quoted(stem)}, ATL_VOLUME_{role}}}," for stem, role in sorted(keys)]
+    return ["const struct atl_volume_key atl_volume_keys[] = {", *rows, "    {0},", "};", ""]
+
+
 def files(contract):
     for name in contract.files:
         stem = name[:-len(".proto")]
@@ -256,5 +265,5 @@ def files(contract):
     lines += [f"extern const struct atl_service {s.symbol};" for s in services]
     lines += ["const struct atl_service *const atl_contract[] = {"]
     lines += [f"    &{s.symbol}," for s in services] + ["    NULL,", "};", ""]
-    yield "contract.atl.c", "\n".join(lines)
+    yield "contract.atl.c", "\n".join(lines + volume_keys(contract))
     yield "method_types.h", method_types(contract)

@@ -20,6 +20,7 @@ KINDS = {
 STYLES = ["OBJECT", "PROPERTY", "VALUE", "LIST", "NOTHING", "MAP", "SLOT"]
 UNITS = ["NUMBER", "BYTES", "SPAN", "TIME", "CLOCK", "SHARE", "PERCENT", "TASK"]
 APPLIES = ["AT_START", "AT_ONCE", "AS_LIMIT", "BY_HOTPLUG"]
+VOLUME_ROLES = ["NONE", "DRIVE", "FIRMWARE", "ROOT", "MOUNT", "UNUSED", "MEMORY"]
 COPIES = ["CLONE", "SNAPSHOT", "BACKUP", "RESTORE", "TEST_RESTORE"]
 VERBS = ["get", "post", "put", "delete"]
 OPTIONS = "atoll/api/v1/options.proto"

@@ -21,7 +21,7 @@ static bool must_go(const struct atl_message *table, const struct atl_param *opt
         return strcmp(option->value, "socket") != 0;
     const struct atl_field *field = atl_message_field(table, option->name);
     const unsigned int traits = field != NULL ? field->traits : 0;
-    if ((traits & ATL_S_HOLDS_VOLUME) != 0)
+    if (field != NULL && field->volume != ATL_VOLUME_NONE && field->volume != ATL_VOLUME_ROOT)
         return !owns_volume(option->value, vmid, arena);
     return (traits & ATL_S_NOT_IN_TEST_RESTORE) != 0;
 }

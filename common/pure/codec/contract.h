@@ -69,10 +69,28 @@ enum atl_setting_trait { /* of a guest's setting; see Field in options.proto */
                          ATL_S_NOT_IN_RESTORE = 1 << 6,
                          ATL_S_NOT_IN_TEST_RESTORE = 1 << 7,
                          ATL_S_SURVIVES_ROLLBACK = 1 << 8,
-                         ATL_S_HOLDS_VOLUME = 1 << 9,
-                         ATL_S_IN_CLOUD_INIT = 1 << 10,
-                         ATL_S_NAMES_HOST_OBJECT = 1 << 11,
+                         ATL_S_IN_CLOUD_INIT = 1 << 9,
+                         ATL_S_NAMES_HOST_OBJECT = 1 << 10,
 };
+
+/* As VolumeRole in options.proto. */
+enum atl_volume_role {
+    ATL_VOLUME_NONE,
+    ATL_VOLUME_DRIVE,
+    ATL_VOLUME_FIRMWARE,
+    ATL_VOLUME_ROOT,
+    ATL_VOLUME_MOUNT,
+    ATL_VOLUME_UNUSED,
+    ATL_VOLUME_MEMORY,
+};
+
+struct atl_volume_key {
+    const char *stem; /* the name of the setting, without a number at its end */
+    enum atl_volume_role role;
+};
+
+/* The settings of VMs and containers that name a volume. The entry after the last one has no stem. */
+extern const struct atl_volume_key atl_volume_keys[];
 
 struct atl_message;
 
@@ -98,6 +116,7 @@ struct atl_field {
     uint8_t kind;    /* enum atl_kind */
     char separator;  /* joins a repeated scalar into one text; 0: a real array */
     uint8_t unit;    /* enum atl_unit */
+    uint8_t volume; /* enum atl_volume_role */
 };
 
 struct atl_message {

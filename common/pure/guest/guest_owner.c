@@ -9,6 +9,7 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 #include "pure/codec/guest_identity.h"
+#include "pure/codec/guest_file.h"
 
 constexpr int LAST_LIVING_PHASE = 1; /* of a record: preparing or ready */
 
@@ -111,7 +112,7 @@ struct atl_guest_owner atl_guest_owners_find(const struct atl_guest_owners *owne
     const char *identity = atl_guest_identity_read(bytes, size, vmid, owners->arena);
     for (; member != NULL; member = member->next)
         if (atl_guest_identity_compare(identity, member->record->identity) == ATL_GUEST_SAME ||
-            memmem(bytes, size, member->record->mark, strlen(member->record->mark)) != NULL)
+            atl_guest_file_may_name(bytes, size, member->record->mark))
             return describe_member(owners, member);
     return (struct atl_guest_owner){.name = atl_map_get(&owners->plans, identity)};
 }

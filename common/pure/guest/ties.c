@@ -145,7 +145,7 @@ struct atl_ties atl_ties_read(const struct atl_ties_files *files, struct atl_are
 
 /* --- the file of a guest --- */
 
-bool atl_key_is_numbered(const char *line, size_t length, const char *const *names)
+static bool is_numbered_key(const char *line, size_t length, const char *const *names)
 {
     for (; *names != NULL; names++) {
         size_t name = strlen(*names);
@@ -161,7 +161,7 @@ static const char *find_line(const char *line, const char *const *names)
 {
     while (*line != '\0' && *line != '[') {
         const size_t key = strcspn(line, ":\n");
-        if (line[key] == ':' && atl_key_is_numbered(line, key, names))
+        if (line[key] == ':' && is_numbered_key(line, key, names))
             return line;
         line += strcspn(line, "\n");
         line += *line == '\n';

@@ -53,7 +53,4 @@ bool atl_ties_has_host_device(const char *config);
 struct atl_coded_text atl_ties_describe(const struct atl_ties *ties, const char *sid, const char *config,
                                         const char *node, struct atl_arena *arena);
 
-/* True if the first `length` bytes of the line are one of the names and a number: "scsi0". */
-bool atl_key_is_numbered(const char *line, size_t length, const char *const *names);
-
 #endif

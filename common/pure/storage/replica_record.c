@@ -9,6 +9,7 @@
 #include "pure/codec/pack.h"
 #include "pure/formats/calendar.h"
 #include "pure/storage/volid.h"
+#include "pure/codec/guest_file.h"
 
 char *atl_replica_path(uint32_t vmid, struct atl_arena *arena)
 {
@@ -102,47 +103,36 @@ const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *
 
 /* --- the guest's file --- */
 
-const char **atl_replica_volumes_in(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena)
+const char **atl_replica_volumes_in(const char *text, size_t size, const char *section, uint32_t vmid, struct atl_arena *arena)
 {
-    const char **volumes = atl_arena_array(arena, const char *, size / 8 + 2); /* an id has more letters */
-    size_t count = 0;
-    char *rest = atl_arena_strndup(arena, text, size);
-    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        for (char *word; line != NULL && line[0] != '#' && (word = strsep(&line, " \t\r,=")) != NULL;)
-            if (strlen(word) >= 8 && atl_volid_owner(word) == vmid)
-                volumes[count++] = word;
-    }
+    const struct atl_guest_volumes all = atl_guest_volumes_read(text, size, arena);
+    const char **volumes = atl_arena_array(arena, const char *, all.count + 1);
+    for (size_t i = 0, count = 0; i < all.count; i++)
+        if (strcmp(all.items[i].section, section) == 0 && atl_volid_owner(all.items[i].volume) == vmid)
+            volumes[count++] = all.items[i].volume;
     return volumes;
 }
 
 const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf list = {0};
-    char *rest = atl_arena_strndup(arena, text, size);
-    for (char *line; (line = strsep(&rest, "\n")) != NULL && line[0] != '[';) {
-        if (atl_text_begins(line, "unused") || atl_text_begins(line, "vmstate") ||
-            strstr(line, "replicate=0") != NULL)
-            continue;
-        for (const char **volid = atl_replica_volumes_in(line, strlen(line), vmid, arena); *volid != NULL;
-             volid++)
-            atl_buf_printf(&list, "%s\n", *volid);
+    const struct atl_guest_volumes all = atl_guest_volumes_read(text, size, arena);
+    for (size_t i = 0; i < all.count; i++) {
+        const struct atl_guest_volume *volume = &all.items[i];
+        if (volume->section[0] == '\0' && atl_volume_is_attached(volume->role) && !volume->skips_replication &&
+            atl_volid_owner(volume->volume) == vmid)
+            atl_buf_printf(&list, "%s\n", volume->volume);
     }
     return list.length > 0 ? atl_arena_strndup(arena, list.data, list.length) : "";
 }
 
-void atl_replica_note_snapshots(Atoll__Replication__V1__Replica *replica, const char *text, size_t size,
-                                struct atl_arena *arena)
+void atl_replica_note_snapshots(Atoll__Replication__V1__Replica *replica, const char *text, size_t size, struct atl_arena *arena)
 {
     size_t capacity = 0;
-    char *rest = size > 0 ? atl_arena_strndup(arena, text, size) : NULL;
-    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        char *end = line[0] == '[' ? strpbrk(line, ":]") : NULL;
-        if (end == NULL || *end != ']')
-            continue;
-        *end = '\0';
-        if (strcmp(line + 1, "PENDING") != 0)
-            pb_replication_replica_add_snapshot(replica, arena, &capacity, line + 1);
-    }
+    const struct atl_guest_file file = atl_guest_file_read(text, size, arena);
+    for (size_t i = 0; i < file.count; i++)
+        if (file.items[i].key[0] == '\0' && atl_guest_section_is_snapshot(file.items[i].section))
+            pb_replication_replica_add_snapshot(replica, arena, &capacity, file.items[i].section);
 }
 
 bool atl_replica_follow_file(Atoll__Replication__V1__Record *record, const char *text, size_t size,

@@ -9,6 +9,7 @@
 #include "pure/storage/replica_record.h"
 #include "replication/replication.h"
 #include "tree/collection.h"
+#include "pure/codec/guest_file.h"
 
 /* "nodes/n1/qemu-server/100.conf" */
 static void add_guest(const char *path, const struct atl_file *file, void *user)
@@ -23,7 +24,7 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
                (struct backup_replication_guest){
                    .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
                    .is_vm = is_vm,
-                   .is_locked = memmem(file->bytes, file->size, "\nlock:", strlen("\nlock:")) != NULL,
+                   .is_locked = atl_guest_file_value(file->bytes, file->size, "", "lock", view->arena) != NULL,
                    .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))});
 }
 

@@ -22,7 +22,7 @@ static bool changes_vm(const struct cli_command *command)
 static bool is_new_disk(const struct cli_args *args, const struct atl_param *param)
 {
     const struct atl_field *field = cli_command_field(args->command, param->name);
-    if (field == NULL || (field->traits & ATL_S_HOLDS_VOLUME) == 0)
+    if (field == NULL || field->volume == ATL_VOLUME_NONE)
         return false;
     for (const char *part = param->value; *part != '\0'; part += strspn(part, ",")) {
         const char *volume = atl_text_after(part, "file=") ?: atl_text_after(part, "volume=") ?: part;

@@ -92,11 +92,7 @@ static enum atl_code run_snapshot_task(struct compute_guest_task *guest, const s
 
 static enum atl_code check_target(struct compute_guest_task *guest, const char *target, struct atl_error *err)
 {
-    const char *section =
-        strstr(guest->file.bytes, atl_arena_format(guest->arena, "\n[%s]\n", target)) ?: "\n";
-    const char *end = strstr(section + 1, "\n[") ?: section + strlen(section);
-    for (const char **volid =
-             atl_replica_volumes_in(section, (size_t)(end - section), guest->vmid, guest->arena);
+    for (const char **volid = atl_replica_volumes_in(guest->file.bytes, guest->file.size, target, guest->vmid, guest->arena);
          *volid != NULL; volid++) {
         if (strstr(*volid, "-state-") == NULL &&
             strstr(*volid, "-cloudinit") == NULL) /* these have no snapshots */

@@ -11,6 +11,7 @@
 #include "pure/config/firewall_file.h"
 #include "pure/formats/stored_format.h"
 #include "tree/cache_text.h"
+#include "pure/codec/guest_file.h"
 
 static struct atl_tag_policy read_policy(const struct atl_file *file, struct atl_arena *arena)
 {
@@ -35,10 +36,7 @@ static void add_guest_tags(const char *path, const struct atl_file *file, void *
         return;
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const char *text = atl_tree_cache_plain(file);
-    const char *sections = strstr(text, "\n[");
-    const char *present =
-        sections != NULL ? atl_arena_strndup(&scratch, text, (size_t)(sections - text)) : text;
-    const char *tags = text[0] != '[' ? compute_ct_option(present, "tags", &scratch) : NULL;
+    const char *tags = atl_guest_file_value(text, strlen(text), "", "tags", &scratch);
     if (tags == NULL)
         return;
     const char *name = strrchr(path, '/') + 1;

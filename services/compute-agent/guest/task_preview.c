@@ -5,6 +5,7 @@
 #include "guest/preview.h"
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
+#include "pure/codec/guest_file.h"
 
 constexpr int RECENT_BACKUP_S = 7 * 24 * 3600;
 
@@ -119,13 +120,15 @@ static bool is_foreseen(const struct foreseen_loss *seen, const char *volid)
 /* A volume that stays with the replacing guest loses its snapshots, so the bin gets only a part of each. */
 static enum atl_bin_fate fate_of_snapshots(const struct foreseen_loss *seen, enum atl_bin_fate data)
 {
-    const char *sections = strstr(seen->guest->file.bytes, "\n[");
-    if (!seen->loss->is_replaced || data != ATL_BIN_IS_KEPT || sections == NULL)
+    if (!seen->loss->is_replaced || data != ATL_BIN_IS_KEPT)
         return data;
-    char *rest = atl_arena_strdup(seen->guest->arena, sections);
-    for (const char *word = NULL; (word = strsep(&rest, " ,=\n")) != NULL;)
-        if (atl_volid_owner(word) == seen->guest->vmid && !is_cloud_init(word) && !is_foreseen(seen, word))
+    const struct atl_guest_volumes all = atl_guest_volumes_read(seen->guest->file.bytes, seen->guest->file.size, seen->guest->arena);
+    for (size_t i = 0; i < all.count; i++) {
+        const char *volid = all.items[i].volume;
+        if (all.items[i].section[0] != '\0' && atl_volid_owner(volid) == seen->guest->vmid && !is_cloud_init(volid) &&
+            !is_foreseen(seen, volid))
             return ATL_BIN_IS_INCOMPLETE;
+    }
     return data;
 }
 

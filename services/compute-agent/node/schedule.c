@@ -10,6 +10,7 @@
 #include "guest/guest.h"
 #include "io/log.h"
 #include "io/scheduler.h"
+#include "pure/codec/guest_file.h"
 
 constexpr int PERIOD_S = 5;
 constexpr int STEPS_PER_PERIOD = 2;
@@ -79,8 +80,8 @@ static void visit_guest(const char *path, const struct atl_file *file, void *use
     struct walk *walk = user;
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (vmid == 0 || walk->steps >= STEPS_PER_PERIOD || file->size == 0 ||
-        (memmem(file->bytes, file->size, key, strlen(key)) == NULL &&
-         strstr(file->bytes, "[" COMPUTE_SCHEDULE_UNDO) == NULL))
+        (!atl_guest_file_may_name(file->bytes, file->size, key) &&
+         !atl_guest_file_may_name(file->bytes, file->size, COMPUTE_SCHEDULE_UNDO)))
         return;
     struct visit *visit = find_visit(walk->scheduler, vmid);
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

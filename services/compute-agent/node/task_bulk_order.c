@@ -8,6 +8,7 @@
 #include "core/guest/startup.h"
 #include "node/bulk.h"
 #include "tree/txn.h"
+#include "pure/codec/guest_file.h"
 
 /* A guest that has just moved or was removed has no order; its action then reports the error. */
 static enum atl_code read_startup(struct atl_bus *bus, const Atoll__Node__V1__AllItem *item,
@@ -20,11 +21,7 @@ static enum atl_code read_startup(struct atl_bus *bus, const Atoll__Node__V1__Al
     enum atl_code code = atl_store_get_wait(bus, path, &arena, &file, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
-    char *text = atl_arena_format(&arena, "%.*s", (int)file.size, file.size > 0 ? file.bytes : "");
-    char *sections = strstr(text, "\n[");
-    if (sections != NULL)
-        *sections = '\0';
-    compute_startup_parse(compute_ct_option(text, "startup", &arena), item->vmid, ret_startup);
+    compute_startup_parse(atl_guest_file_value(file.bytes, file.size, "", "startup", &arena), item->vmid, ret_startup);
     return ATL_OK;
 }
 

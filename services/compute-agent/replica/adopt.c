@@ -10,6 +10,7 @@
 #include "io/fs.h"
 #include "pure/base/text.h"
 #include "replica/replica.h"
+#include "pure/codec/guest_file.h"
 
 static const atl_ns lock_within = 60 * ATL_MINUTE; /* the holder may apply a large difference */
 
@@ -133,15 +134,9 @@ static enum atl_code count_volumes(struct compute_guest_task *guest,
                                    const Atoll__Replication__V1__Replica *replica, const char *name,
                                    struct survivors *ret_survivors, struct atl_error *err)
 {
-    const char *text = atl_arena_strndup(guest->arena, guest->file.bytes, guest->file.size);
-    const char *section = strstr(text, atl_arena_format(guest->arena, "\n[%s]", name));
-    if (section == NULL)
-        return ATL_OK;
-    const char *end = strstr(section + 1, "\n[");
-    size_t size = end != NULL ? (size_t)(end - section) : strlen(section);
-    const char *time = memmem(section, size, "\nsnaptime:", strlen("\nsnaptime:"));
-    const bool is_newer = time != NULL && strtoll(time + strlen("\nsnaptime:"), NULL, 10) > replica->time;
-    for (const char **volid = atl_replica_volumes_in(section, size, guest->vmid, guest->arena);
+    const char *time = atl_guest_file_value(guest->file.bytes, guest->file.size, name, "snaptime", guest->arena);
+    const bool is_newer = time != NULL && strtoll(time, NULL, 10) > replica->time;
+    for (const char **volid = atl_replica_volumes_in(guest->file.bytes, guest->file.size, name, guest->vmid, guest->arena);
          *volid != NULL; volid++) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         if (strstr(*volid, "-cloudinit") != NULL)

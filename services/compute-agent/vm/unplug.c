@@ -9,6 +9,7 @@
 #include "core/vm/update.h"
 #include "io/log.h"
 #include "vm/vm.h"
+#include "pure/codec/guest_file.h"
 
 constexpr atl_ns POLL_PERIOD = 2 * ATL_SECOND;
 constexpr atl_ns RETRY_TASK_AFTER = 300 * ATL_SECOND;
@@ -41,7 +42,7 @@ static bool awaits_release(const struct atl_file *text, const char *domain)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file file;
-    if (text == NULL || strstr(text->bytes, "[PENDING]") == NULL ||
+    if (text == NULL || !atl_guest_file_may_name(text->bytes, text->size, "PENDING") ||
         compute_file_read(text->bytes, text->size, &arena, &file, NULL) != ATL_OK ||
         file.main->state->lock != NULL)
         return false;

@@ -8,8 +8,7 @@
 #include "core/config.h"
 #include "pure/base/array.h"
 #include "pure/base/coded.h"
-#include "pure/formats/lines.h"
-#include "pure/guest/ties.h"
+#include "pure/codec/guest_file.h"
 #include "pure/storage/storage_types.h"
 
 struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena)
@@ -41,17 +40,9 @@ struct lookup_op {
     const struct crm_storages *storages;
     struct atl_arena *arena;
     Atoll__Ha__V1__GuestView *guest;
-    const char *key; /* of the disk in question */
-    const char *value;
+    const struct atl_guest_volume *disk; /* the one in question */
     bool is_inactive; /* its storage, on some node */
 };
-
-static bool is_disk_key(const char *line, size_t length)
-{
-    static const char *const names[] = {"scsi", "virtio", "ide", "sata", "efidisk", "tpmstate", "mp", NULL};
-    return (length == strlen("rootfs") && strncmp(line, "rootfs", length) == 0) ||
-           atl_key_is_numbered(line, length, names);
-}
 
 static struct crm_storage *find_storage(const struct crm_storages *storages, const char *name)
 {
@@ -103,8 +94,8 @@ static struct atl_coded_text describe_cause(const struct lookup_op *lookup_op, c
         state = "has a replica that is too old, because its replication job does not succeed";
     else if (volume[0] != '/')
         state = atl_replica_why_unserved(lookup_op->storages->replicas, volume,
-                                         crm_list_has(lookup_op->value, "replicate=0"));
-    return atl_coded_format(lookup_op->arena, ATL_CODED("tie-disk", "%s (%s) %s"), lookup_op->key, volume,
+                                         lookup_op->disk->skips_replication);
+    return atl_coded_format(lookup_op->arena, ATL_CODED("tie-disk", "%s (%s) %s"), lookup_op->disk->key, volume,
                             state);
 }
 
@@ -129,30 +120,13 @@ static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, con
     guest->n_disk_node = kept;
 }
 
-/* The volume may appear anywhere among the properties, with or without its key. */
-static const char *volume_of(const char *value, struct atl_arena *arena)
+static void index_disk(struct lookup_op *lookup_op)
 {
-    char *rest = atl_arena_strdup(arena, value);
-    for (char *part; (part = strsep(&rest, ",")) != NULL;) {
-        char *key = NULL;
-        char *volume = NULL;
-        if (part[strcspn(part, "=:/")] != '=')
-            return atl_text_trim(part);
-        (void)atl_text_pair(part, &key, &volume);
-        if (strcmp(atl_text_lower(key), "file") == 0 || strcmp(key, "volume") == 0)
-            return volume;
-    }
-    return "";
-}
-
-/* "local:100/vm-100-disk-0.raw,size=4G", "/dev/sdb,shared=1", "none,media=cdrom" */
-static void index_disk(struct lookup_op *lookup_op, const char *value)
-{
-    const char *volume = volume_of(value, lookup_op->arena);
+    const char *volume = lookup_op->disk->volume;
     const char *colon = strchr(volume, ':');
     lookup_op->is_inactive = false;
     if (volume[0] == '/') {
-        if (!crm_list_has(value, "shared=1"))
+        if (!lookup_op->disk->is_shared)
             restrict_nodes(lookup_op, volume, NULL, volume);
         return;
     }
@@ -176,16 +150,11 @@ void crm_disks_index(const struct crm_storages *storages, const char *config, co
     guest->disk_node = atl_arena_array(arena, char *, node_count + 1);
     for (size_t i = 0; i < node_count; i++)
         guest->disk_node[guest->n_disk_node++] = (char *)(uintptr_t)nodes[i];
-    for (const char *line = config; *line != '\0' && *line != '[';) { /* sections are snapshots */
-        size_t length = strcspn(line, "\n");
-        size_t key = strcspn(line, ":\n");
-        if (key < length && is_disk_key(line, key)) {
-            const char *value = atl_arena_strndup(arena, line + key + 1, length - key - 1);
-            lookup_op.key = atl_arena_strndup(arena, line, key);
-            lookup_op.value = value + strspn(value, " \t");
-            index_disk(&lookup_op, lookup_op.value);
-        }
-        line += length + (line[length] == '\n');
+    const struct atl_guest_volumes volumes = atl_guest_volumes_read(config, strlen(config), arena);
+    for (size_t i = 0; i < volumes.count; i++) {
+        lookup_op.disk = &volumes.items[i];
+        if (lookup_op.disk->section[0] == '\0' && atl_volume_is_attached(lookup_op.disk->role))
+            index_disk(&lookup_op);
     }
     if (guest->disks_on == NULL)
         guest->n_disk_node = 0;

@@ -16,6 +16,7 @@
 #include "pure/access/retired.h"
 #include "pure/base/text.h"
 #include "task/wait.h"
+#include "pure/codec/guest_file.h"
 
 /* A request of a killed test may still create its guest. */
 constexpr int LATE_REQUEST_S = 50;
@@ -90,7 +91,7 @@ enum atl_code node_proof_remove_guest(struct atl_oneshot *call, uint32_t vmid, s
     ATL_TRY(find_guest(call, &guest, &file, err));
     if (guest.node == NULL)
         return ATL_OK;
-    const bool is_locked = atl_text_begins(file.bytes, "lock: ") || strstr(file.bytes, "\nlock: ") != NULL;
+    const bool is_locked = atl_guest_file_value(file.bytes, file.size, "", "lock", call->arena) != NULL;
     if (file.bytes[0] != '#' || !atl_text_begins(file.bytes + 1, node_proof_description(call, vmid))) {
         /* A new guest gets its description when its creation ends. */
         return is_locked ? atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " is still being created", vmid)

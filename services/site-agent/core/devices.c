@@ -69,7 +69,7 @@ static bool read_device(const char *type, struct site_device *device, struct atl
     if (field == NULL && strchr(device->key, '.') != NULL)
         return false; /* a raw setting of LXC */
     if (field != NULL
-            ? (field->traits & ATL_S_HOLDS_VOLUME) != 0 || strcmp(field->name, "rootfs") == 0
+            ? field->volume != ATL_VOLUME_NONE && field->volume != ATL_VOLUME_MEMORY
             : site_property_get(device->value, "size", arena) != NULL && strchr(device->value, ':') != NULL)
         return read_volume(device, arena);
     device->kind = SITE_NETWORK;

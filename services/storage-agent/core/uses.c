@@ -6,9 +6,8 @@
 
 #include "core/plan.h"
 #include "pure/base/array.h"
-#include "pure/base/buf.h"
 #include "pure/base/text.h"
-#include "pure/formats/lines.h"
+#include "pure/codec/guest_file.h"
 
 uint32_t storage_guest_of_path(const char *path, bool *ret_container)
 {
@@ -20,37 +19,6 @@ uint32_t storage_guest_of_path(const char *path, bool *ret_container)
         return 0;
     *ret_container = strcmp(kind, "lxc") == 0;
     return *ret_container || strcmp(kind, "qemu-server") == 0 ? vmid : 0;
-}
-
-static bool names_volume(const char *key)
-{
-    static const char *const kinds[] = {"ide",    "sata", "scsi",   "virtio",  "efidisk", "tpmstate",
-                                        "unused", "mp",   "rootfs", "vmstate", "cdrom"};
-    for (size_t i = 0; i < ATL_COUNT(kinds); i++) {
-        size_t length = strlen(kinds[i]);
-        if (strncmp(key, kinds[i], length) == 0 && key[length + strspn(key + length, "0123456789")] == '\0')
-            return true;
-    }
-    return false;
-}
-
-static void read_part(char *part, struct storage_use *use, struct atl_buf *options)
-{
-    char *equals = part + strcspn(part, "=:/");
-    if (*equals != '=') {
-        if (*equals != '\0')
-            use->volid = atl_text_trim(part);
-        return;
-    }
-    *equals = '\0';
-    const char *key = atl_text_lower(atl_text_trim(part));
-    const char *value = atl_text_trim(equals + 1);
-    if (strcmp(key, "file") == 0 || strcmp(key, "volume") == 0 || strcmp(key, "path") == 0)
-        use->volid = value;
-    else if (strcmp(key, "size") != 0 && strcmp(key, "format") != 0)
-        atl_buf_printf(options, ",%s=%s", key, value);
-    use->cdrom |= strcmp(key, "media") == 0 && strcasecmp(value, "cdrom") == 0;
-    use->read_only |= strcmp(key, "ro") == 0 && strcmp(value, "1") == 0;
 }
 
 static void resolve_volume(const struct storage_uses *uses, struct storage_use *use)
@@ -72,37 +40,24 @@ static void resolve_volume(const struct storage_uses *uses, struct storage_use *
         use->parent = storage_volume_path(use->storage, &base, uses->arena);
 }
 
-static void read_line(struct storage_uses *uses, char *line, struct storage_use use)
+static void read_line(struct storage_uses *uses, const struct storage_guest *guest, const struct atl_guest_line *line)
 {
-    ATL_BUF_AT_EXIT struct atl_buf options = {0};
-    char *key = NULL;
-    char *value = NULL;
-    (void)atl_text_cut_comment(line);
-    (void)atl_text_pair(line, &key, &value);
-    if (!names_volume(atl_text_lower(key)) && !(uses->with_devices && atl_text_begins(key, "dev")))
+    if (atl_volume_role_of(line->key) == ATL_VOLUME_NONE && !(uses->with_devices && atl_text_begins(line->key, "dev")))
         return;
-    use.key = key;
-    use.cdrom = strcmp(key, "cdrom") == 0;
-    for (char *part = atl_text_unquote(value); part != NULL;) {
-        char *next = strchr(part, ',');
-        if (next != NULL)
-            *next++ = '\0';
-        read_part(part, &use, &options);
-        part = next;
-    }
-    if (use.volid == NULL || strpbrk(use.volid, ":/") == NULL)
+    const struct atl_guest_volume volume = atl_guest_volume_of(line, uses->arena);
+    struct storage_use use = {.guest = guest, .key = volume.key, .volid = volume.volume, .options = volume.options,
+                              .in_section = volume.section[0] != '\0', .cdrom = volume.is_cdrom, .read_only = volume.is_read_only};
+    if (strpbrk(use.volid, ":/") == NULL)
         return; /* "none" */
     const char *name = use.volid + strcspn(use.volid, ":");
     if (*name == ':' && name[1 + strspn(name + 1, "0123456789.")] == '\0')
         return; /* "local:8" requests a new volume */
-    use.options = options.length > 0 ? atl_arena_strndup(uses->arena, options.data, options.length) : "";
     resolve_volume(uses, &use);
     ATL_PUSH(uses->arena, uses, use);
 }
 
 void storage_uses_read(struct storage_uses *uses, const char *path, const void *bytes, size_t size)
 {
-    struct atl_lines lines;
     bool container = false;
     uint32_t vmid = storage_guest_of_path(path, &container);
     if (vmid == 0)
@@ -116,14 +71,9 @@ void storage_uses_read(struct storage_uses *uses, const char *path, const void *
                                     .index = uses->guest_count,
                                     .first_use = uses->count};
     ATL_APPEND(uses->arena, uses->guests, uses->guest_count, &uses->guest_capacity, guest);
-    if (atl_lines_init(&lines, bytes, size, uses->arena, NULL) != ATL_OK)
-        return;
-    struct storage_use use = {.guest = guest};
-    for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
-        line = atl_text_trim(line);
-        use.in_section |= line[0] == '[';
-        read_line(uses, line, use);
-    }
+    const struct atl_guest_file file = atl_guest_file_read(bytes, size, uses->arena);
+    for (size_t i = 0; i < file.count; i++)
+        read_line(uses, guest, &file.items[i]);
     guest->use_count = uses->count - guest->first_use;
 }
 

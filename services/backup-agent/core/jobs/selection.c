@@ -15,6 +15,7 @@
 #include "pure/codec/codec.h"
 #include "pure/storage/claim.h"
 #include "pure/storage/volid.h"
+#include "pure/codec/guest_file.h"
 
 static void append(struct backup_guests *guests, struct backup_guest guest, struct atl_arena *arena)
 {
@@ -86,81 +87,53 @@ char *backup_guest_name(const struct backup_guest *guest, struct atl_arena *aren
     return backup_guest_option(guest, strcmp(guest->kind, "lxc") == 0 ? "hostname" : "name", arena);
 }
 
-static bool is_option(const char *key, const char *stem)
+/* Returns why a backup has or lacks the volume, in the words of Proxmox VE. */
+static const char *explain(const struct atl_guest_volume *volume, bool *ret_included)
 {
-    size_t length = strlen(stem);
-    return strncmp(key, stem, length) == 0 && key[length] >= '0' && key[length] <= '9';
-}
-
-/* Returns NULL if the option is not a volume. */
-static const char *explain(const struct atl_param *option, const char *volume, bool *ret_included)
-{
-    static const char *const drives[] = {"ide", "sata", "scsi", "virtio", "efidisk", "tpmstate"};
-    bool is_drive = false;
-    for (size_t i = 0; i < ATL_COUNT(drives); i++)
-        is_drive = is_drive || is_option(option->name, drives[i]);
     *ret_included = false;
-    if (is_option(option->name, "unused"))
+    if (volume->role == ATL_VOLUME_UNUSED)
         return "unused volume";
-    if (is_option(option->name, "mp") && volume[0] == '/')
+    if (volume->role == ATL_VOLUME_MOUNT && volume->volume[0] == '/')
         return "not a volume";
-    if (is_option(option->name, "mp")) {
-        *ret_included = strstr(option->value, ",backup=0") == NULL;
-        return *ret_included ? "enabled" : "disabled";
-    }
-    if (!is_drive) {
-        *ret_included = strcmp(option->name, "rootfs") == 0;
-        return *ret_included ? "rootfs" : NULL;
-    }
-    if (strstr(option->value, ",media=cdrom") != NULL || strstr(volume, "-cloudinit") != NULL)
+    if (volume->is_cdrom || (volume->role == ATL_VOLUME_DRIVE && strstr(volume->volume, "-cloudinit") != NULL))
         return "CD-ROM or cloud-init drive";
-    *ret_included = strstr(option->value, ",backup=0") == NULL || atl_volid_is_claim(volume);
+    *ret_included = volume->role == ATL_VOLUME_ROOT || !volume->skips_backup ||
+                    (volume->role == ATL_VOLUME_DRIVE && atl_volid_is_claim(volume->volume));
+    if (volume->role == ATL_VOLUME_ROOT)
+        return "rootfs";
+    if (volume->role == ATL_VOLUME_MOUNT)
+        return *ret_included ? "enabled" : "disabled";
     return *ret_included ? "backup=yes" : "backup=no";
 }
 
-/* The text may keep the order in which the user wrote the keys, and may name the key of the volume. */
-static char *volume_of(const char *value, struct atl_arena *arena)
+/* Returns the volumes of the present settings, without saved memory. */
+static struct atl_guest_volumes list_volumes(const struct backup_guest *guest, struct atl_arena *arena)
 {
-    for (const char *at = value; *at != '\0'; at += *at == ',') {
-        size_t length = strcspn(at, ",");
-        size_t key = strcspn(at, "=,");
-        if (key == length)
-            return atl_arena_strndup(arena, at, length);
-        if (atl_text_begins(at, "file=") || atl_text_begins(at, "volume="))
-            return atl_arena_strndup(arena, at + key + 1, length - key - 1);
-        at += length;
-    }
-    return atl_arena_strdup(arena, value);
+    struct atl_guest_volumes volumes = atl_guest_volumes_read(guest->text, guest->node != NULL ? guest->size : 0, arena);
+    size_t kept = 0;
+    for (size_t i = 0; i < volumes.count; i++)
+        if (volumes.items[i].section[0] == '\0' && volumes.items[i].role != ATL_VOLUME_MEMORY)
+            volumes.items[kept++] = volumes.items[i];
+    volumes.count = kept;
+    return volumes;
 }
 
-Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest *guest,
-                                                       struct atl_arena *arena)
+Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest *guest, struct atl_arena *arena)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     auto row = pb_backup_included_guest_new(arena);
-    const ProtobufCMessage *file = decode(guest, &scratch);
-    struct atl_param *options = NULL;
-    size_t count = 0;
+    const struct atl_guest_volumes volumes = list_volumes(guest, &scratch);
     size_t capacity = 0;
     pb_backup_included_guest_set_id(row, guest->vmid);
     pb_backup_included_guest_set_type(row, guest->kind);
-    if (file != NULL)
-        atl_params_encode(table_of(guest), file, &scratch, &options, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct atl_param option = {options[i].name,
-                                         atl_arena_format(&scratch, ",%s", options[i].value)};
-        const char *name = volume_of(options[i].value, &scratch);
+    row->name = backup_guest_name(guest, arena);
+    for (size_t i = 0; i < volumes.count; i++) {
         bool included = false;
-        const char *reason = explain(&option, name, &included);
-        if (strcmp(option.name, "name") == 0 || strcmp(option.name, "hostname") == 0)
-            row->name = atl_arena_strdup(arena, options[i].value);
-        if (reason == NULL)
-            continue;
         auto volume = pb_backup_included_volume_new(arena);
-        volume->id = atl_arena_format(arena, "%" PRIu32 ":%s", guest->vmid, option.name);
-        volume->name = atl_arena_strdup(arena, name);
+        volume->id = atl_arena_format(arena, "%" PRIu32 ":%s", guest->vmid, volumes.items[i].key);
+        volume->name = atl_arena_strdup(arena, volumes.items[i].volume);
+        pb_backup_included_volume_set_reason(volume, explain(&volumes.items[i], &included));
         pb_backup_included_volume_set_included(volume, included);
-        pb_backup_included_volume_set_reason(volume, reason);
         pb_backup_included_volume_set_leaf(volume, true);
         pb_backup_included_guest_add_children(row, arena, &capacity, volume);
     }
@@ -169,27 +142,20 @@ Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest
 }
 
 /* A container cannot have written to a read-only mount. */
-static bool is_omitted(const struct atl_param *option, struct atl_arena *arena)
+static bool is_omitted(const struct atl_guest_volume *volume)
 {
-    const char *value = atl_arena_format(arena, ",%s", option->value);
-    if (is_option(option->name, "unused"))
-        return true;
-    return is_option(option->name, "mp") && volume_of(option->value, arena)[0] == '/' &&
-           strstr(value, ",backup=0") == NULL && strstr(value, ",ro=1") == NULL;
+    return volume->role == ATL_VOLUME_UNUSED ||
+           (volume->role == ATL_VOLUME_MOUNT && volume->volume[0] == '/' && !volume->skips_backup && !volume->is_read_only);
 }
 
 char *backup_guest_omissions(const struct backup_guest *guest, struct atl_arena *arena)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     ATL_BUF_AT_EXIT struct atl_buf names = {0};
-    const ProtobufCMessage *file = decode(guest, &scratch);
-    struct atl_param *options = NULL;
-    size_t count = 0;
-    if (file != NULL)
-        atl_params_encode(table_of(guest), file, &scratch, &options, &count);
-    for (size_t i = 0; i < count; i++)
-        if (is_omitted(&options[i], &scratch))
-            atl_buf_printf(&names, "%s%s", names.length > 0 ? "," : "", options[i].name);
+    const struct atl_guest_volumes volumes = list_volumes(guest, &scratch);
+    for (size_t i = 0; i < volumes.count; i++)
+        if (is_omitted(&volumes.items[i]))
+            atl_buf_printf(&names, "%s%s", names.length > 0 ? "," : "", volumes.items[i].key);
     return atl_arena_copy_text(arena, names.data);
 }
 

@@ -7,6 +7,7 @@
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
+#include "pure/codec/guest_file.h"
 
 #define HEX_DIGITS "0123456789abcdefABCDEF"
 
@@ -28,7 +29,7 @@ char *compute_bin_entry_of(const char *text, struct atl_arena *arena)
 {
     for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         const char *id = atl_text_after(line, ATL_BIN_PLACEHOLDER_MARK);
-        if (id != NULL && strstr(line, "\nlock: " COMPUTE_BIN_LOCK "\n") != NULL)
+        if (id != NULL && atl_text_is(atl_guest_file_value(text, strlen(text), "", "lock", arena), COMPUTE_BIN_LOCK))
             return atl_arena_strndup(arena, id, strspn(id, HEX_DIGITS "-"));
     }
     return NULL;

@@ -81,8 +81,7 @@ const char *config_own_volume(const struct atl_message *table, const char *key, 
 {
     const struct atl_field *field = atl_message_field(table, key);
     if (field == NULL || value == NULL ||
-        ((field->traits & ATL_S_HOLDS_VOLUME) == 0 && strcmp(key, "rootfs") != 0 &&
-         !atl_text_begins(key, "unused")))
+        field->volume == ATL_VOLUME_NONE || field->volume == ATL_VOLUME_MEMORY)
         return NULL;
 
     char *rest = atl_arena_strdup(arena, value);

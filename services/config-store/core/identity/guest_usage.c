@@ -1,7 +1,6 @@
 /* Reads cores, memory and disks from the file of a guest. */
 #include "core/identity/guest_usage.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +8,7 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 #include "pure/config/files.h"
-#include "pure/formats/lines.h"
+#include "pure/codec/guest_file.h"
 
 constexpr int MEMORY_DEFAULT_MIB = 512;
 constexpr int MIB = 1 << 20;
@@ -33,22 +32,11 @@ static int64_t amount_of(double number, double max)
     return whole + ((double)whole < number && number < max);
 }
 
-/* Returns the value of a key in a property string, or NULL. */
-static const char *property_of(const char *text, const char *key, struct atl_arena *arena)
-{
-    const char *found = strstr(atl_arena_format(arena, ",%s", text), atl_arena_format(arena, ",%s=", key));
-    return found != NULL
-               ? atl_arena_strndup(arena, found + strlen(key) + 2, strcspn(found + strlen(key) + 2, ","))
-               : NULL;
-}
-
-static void add_disk(struct part *part, const char *value, bool is_container, struct atl_list *volumes,
+static void add_disk(struct part *part, const struct atl_guest_volume *disk, bool is_container, struct atl_list *volumes,
                      struct atl_arena *arena)
 {
-    const char *volume = property_of(value, is_container ? "volume" : "file", arena);
-    const char *size = property_of(value, "size", arena);
-    if (volume == NULL)
-        volume = atl_arena_strndup(arena, value, strcspn(value, ","));
+    const char *volume = disk->volume;
+    const char *size = disk->size;
     part->has_disks = true;
     const char *name = strchr(volume, ':');
     bool is_image = name != NULL && (atl_text_begins(name, ":iso/") || strstr(name, "cloudinit") != NULL);
@@ -65,16 +53,6 @@ static void add_disk(struct part *part, const char *value, bool is_container, st
     part->sizeless += is_container && bytes == 0;
     if (!part->is_snapshot)
         atl_list_add(volumes, volume, arena);
-}
-
-static bool is_disk(const char *key)
-{
-    static const char *const patterns[] = {"ide[0-9]*",    "sata[0-9]*", "scsi[0-9]*",
-                                           "virtio[0-9]*", "mp[0-9]*",   "rootfs"};
-    for (size_t i = 0; i < ATL_COUNT(patterns); i++)
-        if (fnmatch(patterns[i], key, 0) == 0)
-            return true;
-    return false;
 }
 
 static void read_setting(struct part *part, const char *key, const char *value)
@@ -96,13 +74,9 @@ static void read_setting(struct part *part, const char *key, const char *value)
 }
 
 /* A pending deletion brings back the default. atl_file_plain() leaves that line out. */
-static void delete_settings(struct part *part, const char *file, struct atl_arena *arena)
+static void delete_settings(struct part *part, const void *bytes, size_t size, struct atl_arena *arena)
 {
-    static const char key[] = "\ndelete:";
-    const char *line = strstr(file, key);
-    const char *names = line != NULL ? line + strlen(key) : "";
-    const struct atl_list list =
-        atl_list_from_text(atl_arena_strndup(arena, names, strcspn(names, "\n")), arena);
+    const struct atl_list list = atl_list_from_text(atl_guest_file_value(bytes, size, "PENDING", "delete", arena) ?: "", arena);
     for (size_t i = 0; i < list.count; i++)
         read_setting(part, list.items[i] + (list.items[i][0] == '!'), "0");
 }
@@ -127,44 +101,39 @@ static void count_part(struct config_guest_usage *usage, const struct part *part
     usage->unbounded[CONFIG_DISK] = (int)larger(usage->unbounded[CONFIG_DISK], part->sizeless);
 }
 
-/* Reads the settings up to the next header, and returns that. NULL: the file has ended. */
-static const char *read_part(struct part *part, char **rest, bool is_container, struct atl_list *volumes,
-                             struct atl_arena *arena)
+/* Reads the settings of one section, and moves *at to the next header. The state of the firmware is too small to count. */
+static void read_part(struct part *part, const struct atl_guest_file *file, size_t *at, bool is_container,
+                      struct atl_list *volumes, struct atl_arena *arena)
 {
-    for (char *line = strsep(rest, "\n"); line != NULL; line = strsep(rest, "\n")) {
-        char *key = NULL;
-        char *value = NULL;
-        if (line[0] == '[')
-            return line;
-        if (line[0] == '#' || atl_text_pair(line, &key, &value) != ':')
-            continue;
-        if (is_disk(key))
-            add_disk(part, value, is_container, volumes, arena);
-        else
-            read_setting(part, key, value);
+    for (; *at < file->count && file->items[*at].key[0] != '\0'; ++*at) {
+        const struct atl_guest_line *line = &file->items[*at];
+        const enum atl_volume_role role = atl_volume_role_of(line->key);
+        if (atl_volume_is_attached(role) && role != ATL_VOLUME_FIRMWARE) {
+            const struct atl_guest_volume disk = atl_guest_volume_of(line, arena);
+            add_disk(part, &disk, is_container, volumes, arena);
+        } else {
+            read_setting(part, line->key, line->value);
+        }
     }
-    return NULL;
 }
 
-struct config_guest_usage config_guest_usage(const char *path, const void *bytes, size_t size,
-                                             struct atl_arena *arena)
+struct config_guest_usage config_guest_usage(const char *path, const void *bytes, size_t size, struct atl_arena *arena)
 {
     struct config_guest_usage usage = {.amounts = {[CONFIG_GUESTS] = 1}};
     bool is_container = config_guest_path(path).type == CONFIG_LXC;
-    const char *file = size > 0 ? atl_arena_strndup(arena, bytes, size) : "";
-    char *plain ATL_FREE_AT_EXIT = atl_file_plain(path, file, strlen(file));
-    char *rest = plain;
+    char *plain ATL_FREE_AT_EXIT = atl_file_plain(path, size > 0 ? bytes : "", size);
+    const struct atl_guest_file file = atl_guest_file_read(plain, strlen(plain), arena);
     struct part current = {0};
-    const char *header = read_part(&current, &rest, is_container, &usage.volumes, arena);
+    size_t at = 0;
+    read_part(&current, &file, &at, is_container, &usage.volumes, arena);
     struct part next = current;
     count_part(&usage, &current, is_container);
-    delete_settings(&next, file, arena);
-    while (header != NULL) {
+    delete_settings(&next, bytes, size, arena);
+    while (at < file.count) {
         struct part snapshot = {.is_snapshot = true};
-        bool is_pending = strcmp(header, "[PENDING]") == 0 || strcmp(header, "[pve:pending]") == 0;
-        bool is_snapshot = !is_pending && strchr(header, ':') == NULL;
-        header = read_part(is_pending ? &next : &snapshot, &rest, is_container, &usage.volumes, arena);
-        if (is_snapshot)
+        const char *section = file.items[at++].section;
+        read_part(strcmp(section, "PENDING") == 0 ? &next : &snapshot, &file, &at, is_container, &usage.volumes, arena);
+        if (atl_guest_section_is_snapshot(section))
             count_part(&usage, &snapshot, is_container);
     }
     count_part(&usage, &next, is_container);

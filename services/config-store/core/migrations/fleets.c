@@ -11,6 +11,7 @@
 #include "pure/base/text.h"
 #include "pure/codec/guest_identity.h"
 #include "pure/codec/pack.h"
+#include "pure/codec/guest_file.h"
 
 constexpr int MEMBER_READY_PHASE = 1;
 
@@ -34,7 +35,7 @@ static struct stored_member read_stored_member(const struct config_tree *tree, c
         return member;
 
     member.identity = atl_guest_identity_read(guest->bytes, guest->size, record->vmid, acl->arena);
-    member.has_mark = strstr((const char *)guest->bytes, record->mark) != NULL;
+    member.has_mark = atl_guest_file_may_name(guest->bytes, guest->size, record->mark);
     if (record->user == NULL || !record->has_data)
         return member;
     member.rule = (struct atl_rule){.path = atl_arena_format(acl->arena, "/vms/%" PRIu32, record->vmid),

@@ -9,6 +9,7 @@
 #include "pure/base/text.h"
 #include "pure/codec/guest_identity.h"
 #include "pure/formats/lines.h"
+#include "pure/codec/guest_file.h"
 
 struct identity_search {
     const struct config_tree *tree;
@@ -69,7 +70,7 @@ static bool is_deleted_earlier(const struct identity_search *search, const char 
 static bool has_identity(const void *bytes, size_t size, uint32_t vmid, const char *identity)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    return size > 0 && memmem(bytes, size, identity, strlen(identity)) != NULL &&
+    return atl_guest_file_may_name(bytes, size, identity) &&
            atl_text_is(atl_guest_identity_read(bytes, size, vmid, &arena), identity);
 }
 

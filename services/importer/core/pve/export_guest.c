@@ -5,6 +5,7 @@
 #include "pure/base/text.h"
 #include "pure/guest/hardware.h"
 #include "pure/storage/pve_limits.h"
+#include "pure/codec/guest_file.h"
 
 /* Proxmox VE has only one kind of hardware, and no setting for it. So a file names only the other kinds. */
 static void name_other_value(struct config_entry *section, const char *key, const char *usual,
@@ -59,8 +60,7 @@ static const char *find_obstacle(const struct config_doc *storages, const struct
 {
     if (strcmp(line->key, "vmstate-digest") == 0)
         return "it cannot load memory that Atoll has saved";
-    if (strcmp(line->key, "rootfs") != 0 &&
-        !config_words_have_slot("ide sata scsi virtio efidisk tpmstate mp", line->key))
+    if (!atl_volume_is_attached(atl_volume_role_of(line->key)))
         return NULL;
     const char *volid = config_property_get(line->value, "* file volume", arena);
     if (volid == NULL || volid[0] == '/' || strchr(volid, ':') == NULL || strstr(volid, ":iso/") != NULL ||

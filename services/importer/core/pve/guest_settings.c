@@ -6,6 +6,7 @@
 #include "pure/base/text.h"
 #include "pure/guest/hardware.h"
 #include "pure/storage/storage_map.h"
+#include "pure/codec/guest_file.h"
 
 #define VOLUME_KEYS "* file volume"
 
@@ -172,8 +173,7 @@ static void adapt_setting(const struct setting *at)
 {
     static const char *const snippets[] = {"user", "network", "meta", "vendor"};
     const char *key = at->line->key;
-    if (config_words_have_slot("ide sata scsi virtio unused efidisk tpmstate mp", key) ||
-        config_words_have("rootfs vmstate hookscript", key))
+    if (atl_volume_role_of(key) != ATL_VOLUME_NONE || strcmp(key, "hookscript") == 0)
         adapt_volume(at, VOLUME_KEYS);
     else if (config_words_have_slot("net", key))
         adapt_bridge(at);
