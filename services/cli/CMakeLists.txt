@@ -12,7 +12,7 @@ add_executable(atoll main.c backup.c doctor.c
   import.c input.c journal.c live.c local.c nodes.c pages.c remote.c run.c
   keygen.c steps.c store.c upload.c container.c copy.c import_machine.c launch.c root.c vm.c
   bin.c guests.c preview.c proof.c pve.c recovery.c site.c volume.c links.c)
-target_link_libraries(atoll PRIVATE cli_core atl_websocket atl_import atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
+target_link_libraries(atoll PRIVATE cli_core atl_websocket atl_import_format atl_os atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
 target_compile_definitions(atoll PRIVATE ATL_VERSION="${PROJECT_VERSION}")
 target_include_directories(atoll PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 atl_program(atoll)

@@ -10,7 +10,7 @@
 #include "core/link.h"
 #include "core/machine.h"
 #include "import/format/ovf.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 #include "pure/codec/codec.h"
 #include "pure/formats/json_read.h"
 
@@ -46,7 +46,7 @@ static enum atl_code read_ovf(struct cli_args *args, struct atl_arena *arena, st
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_machine machine = {.arena = arena, .configuration = cli_link_value(args, "configuration")};
     Atoll__Storage__V1__ImportMetadata *metadata = NULL;
-    const struct atl_xml *envelope = NULL;
+    struct atl_xml *envelope = NULL;
     struct atl_error cause = {0};
     if (suffix != NULL && strcasecmp(suffix, ".ova") == 0)
         return atl_fail(err, ATL_E_INVALID, "manifest",

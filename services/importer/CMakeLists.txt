@@ -16,7 +16,7 @@ atl_core(importer_machines_core ${readers} LIBS storage_import_core storage_agen
 target_include_directories(importer_machines_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 file(GLOB sources CONFIGURE_DEPENDS machines/*.c)
 add_executable(atoll-import ${sources})
-target_link_libraries(atoll-import PRIVATE importer_machines_core atl_import atl_nbd_server atl_http_client PkgConfig::ARCHIVE
+target_link_libraries(atoll-import PRIVATE importer_machines_core atl_import_format atl_os atl_nbd_server atl_http_client PkgConfig::ARCHIVE
   atl_flags)
 target_compile_definitions(atoll-import PRIVATE ATL_VERSION="${PROJECT_VERSION}")
 atl_program(atoll-import)

@@ -97,6 +97,11 @@ CASES = (
     # basics.py
     in_c(r'printf("{\"name\":\"%s\"}", name);', "without escaping it"),
     in_c("inet_aton(text, &address);", "parses an IP address"),
+    # guest_files.py
+    in_c(r'strstr(text, "\nlock: ");', "searches the bytes of a guest's file"),
+    in_c('names = {"ide", "sata", "scsi"};', "its own list of the kinds of disks"),
+    in_c('strstr(xml, "<disk ");', "searches XML as text", "services/compute-agent/one.c",
+         {"services/compute-agent/README.md": ""}),
     # helpers.py
     in_file("tests/test_new.py", SHELL, "defines shell()"),
     in_file(OLDER_TEST, SHELL + "    def refused(self): pass", "defines refused()", line=2),

@@ -3,7 +3,7 @@
 #define ATL_IMPORT_FORMAT_OVF_H
 
 #include "import/format/machine.h"
-#include "import/format/xml.h"
+#include "pure/formats/xml.h"
 
 /*
  * Fills a machine that has only its arena, and may have the wanted `configuration`. The file of each disk is

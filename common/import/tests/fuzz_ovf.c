@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "import/format/ovf.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_machine machine = {.arena = &arena};
     Atoll__Storage__V1__ImportMetadata *metadata = NULL;
-    const struct atl_xml *envelope = NULL;
+    struct atl_xml *envelope = NULL;
     if (atl_xml_read(data, size, &arena, &envelope, NULL) != ATL_OK ||
         atl_ovf_read(envelope, &machine, NULL) != ATL_OK ||
         atl_machine_translate(&machine, "ovf", &metadata, NULL) != ATL_OK)

@@ -3,7 +3,7 @@
 
 #include "atoll/storage/v1/import.atl.h"
 #include "import/format/ovf.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 #include "pure/codec/codec.h"
 
 #define ITEM(type, more) "<Item><rasd:ResourceType>" type "</rasd:ResourceType>" more "</Item>"
@@ -30,7 +30,7 @@ static void assert_size_gives(const char *text, const char *configuration, const
     ATL_BUF_AT_EXIT struct atl_buf found = {0};
     struct atl_machine machine = {.arena = &arena, .configuration = configuration};
     Atoll__Storage__V1__ImportMetadata *metadata = NULL;
-    const struct atl_xml *envelope = NULL;
+    struct atl_xml *envelope = NULL;
     struct atl_error err = {0};
     if (atl_xml_read(text, strlen(text), &arena, &envelope, &err) == ATL_OK &&
         atl_ovf_read(envelope, &machine, &err) == ATL_OK &&

@@ -8,6 +8,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/vm_backup.h"
+#include "core/vm/domain.h"
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "tool/qemu_img.h"
@@ -86,9 +87,9 @@ static enum atl_code check_detached(const struct compute_vm_live *live, const ch
 {
     struct compute_vm_task *worker = live->worker;
     for (atl_ns end = atl_clock_monotonic() + 30 * ATL_SECOND; atl_clock_monotonic() < end;) {
-        ATL_FREE_AT_EXIT char *xml = NULL;
-        ATL_TRY(worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err));
-        if (!compute_domain_names_path(xml, socket_path))
+        struct atl_xml *domain = NULL;
+        ATL_TRY(compute_vm_read_domain(worker, &domain, err));
+        if (!compute_domain_names_path(domain, socket_path))
             return ATL_OK;
         ATL_TRY(live->step(live->user, err));
     }

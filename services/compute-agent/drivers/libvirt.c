@@ -18,6 +18,7 @@
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"
 #include "drivers/serial_agent.h"
+#include "io/xml_read.h"
 #include "pure/base/array.h"
 #include "pure/base/foreign.h"
 
@@ -313,7 +314,8 @@ enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl
     libvirt->start_failure = atl_strdup(message); /* the next call resets libvirt's error */
     ATL_FREE_AT_EXIT char *capabilities =
         virConnectGetDomainCapabilities(libvirt->connection, NULL, NULL, NULL, "qemu", 0);
-    const char *missing = compute_domain_missing_package(xml, capabilities, has_virtiofsd());
+    const char *missing = compute_domain_missing_package(atl_xml_of(xml, &arena),
+                                                         atl_xml_of(capabilities, &arena), has_virtiofsd());
     return atl_fail(err, code, NULL, "%s: %s", what,
                     missing ?: compute_start_failure_cause(libvirt->start_failure, &arena));
 }
@@ -389,7 +391,8 @@ static bool has_network_disk(struct libvirt *libvirt, uint32_t vmid)
     DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
     ATL_FREE_AT_EXIT char *xml =
         find_domain(libvirt, vmid, &domain, NULL) == ATL_OK ? virDomainGetXMLDesc(domain, 0) : NULL;
-    return xml != NULL && strstr(xml, "<disk type='network'") != NULL;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    return atl_xml_find_by(atl_xml_of(xml, &arena), "disk", "type", "network") != NULL;
 }
 
 /*
@@ -411,7 +414,7 @@ static const char *find_serial_agent(virDomainPtr domain, struct atl_arena *aren
     if (last == NULL || last->code != VIR_ERR_ARGUMENT_UNSUPPORTED)
         return NULL;
     ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
-    return xml != NULL ? compute_domain_agent_socket(xml, arena) : NULL;
+    return compute_domain_agent_socket(atl_xml_of(xml, arena));
 }
 
 static enum atl_code libvirt_shutdown(void *self, uint32_t vmid, bool agent, struct atl_error *err)

@@ -7,10 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/vm/domain.h"
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "io/xml_read.h"
 #include "pure/base/text.h"
 
 #define PROFILE "/etc/apparmor.d/libvirt/libvirt-%s"
@@ -50,12 +52,11 @@ static bool remove_unused(uint32_t vmid, struct atl_buf *rules, const char *befo
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     bool has_changed = false;
-    for (const char *at = before; (at = strstr(at, "<source ")) != NULL; at++) {
-        const char *quote = at + strcspn(at, "'>");
-        if (!atl_text_begins(quote, "'/"))
-            continue;
-        const char *image = atl_arena_strndup(&arena, quote + 1, strcspn(quote + 1, "'"));
-        if (strstr(after, atl_arena_format(&arena, "'%s'", image)) != NULL)
+    const struct atl_xml *old = atl_xml_of(before, &arena);
+    const struct atl_xml *present = atl_xml_of(after, &arena);
+    ATL_XML_EACH (source, present != NULL ? old : NULL, "source") {
+        const char *image = atl_xml_attribute(source, atl_xml_has(source, "file", "") ? "dev" : "file");
+        if (image[0] != '/' || compute_domain_names_path(present, image))
             continue;
         has_changed |= remove_rules(rules, image, false);
         remove_device(vmid, image);

@@ -11,6 +11,7 @@
 #include "core/vm/xml.h"
 #include "io/log.h"
 #include "io/wait.h"
+#include "io/xml_read.h"
 
 static void free_domain(virDomainPtr *domain)
 {
@@ -95,7 +96,8 @@ static enum atl_code libvirt_tune_mirror(void *self, uint32_t vmid, const char *
     ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
     if (xml == NULL)
         return compute_libvirt_fail(err, "cannot read the domain");
-    const unsigned long index = compute_domain_mirror_index(xml, target);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const unsigned long index = compute_domain_mirror_index(atl_xml_of(xml, &arena), target);
     for (size_t i = 0; index != 0 && i < ATL_COUNT(nodes); i++) {
         ATL_FREE_AT_EXIT char *node = atl_format("libvirt-%lu-%s", index, nodes[i]);
         if (libvirt_tune_node(self, vmid, node, discards, zeroes, NULL) == ATL_OK)

@@ -4,6 +4,7 @@
 #include "core/local/report.h"
 #include "core/vm/command.h"
 #include "drivers/libvirt_command.h"
+#include "io/xml_read.h"
 #include "local/task.h"
 #include "vm/task.h"
 #include "vm/vm.h"
@@ -22,7 +23,8 @@ static enum atl_code log_command(struct compute_vm_task *worker, const Atoll__Qe
         .vmid = worker->spec->vmid, .config = config, .machine = &machine, .arena = &worker->arena};
     compute_domain_xml(&guest, &xml);
     ATL_TRY(compute_libvirt_command(worker->spec->libvirt_uri, xml.out.data, &command, err));
-    compute_report_command(compute_command_complete_nets(&guest, xml.out.data, command), &lines);
+    compute_report_command(
+        compute_command_complete_nets(&guest, atl_xml_of(xml.out.data, &worker->arena), command), &lines);
     compute_local_log_lines(worker->task, lines.data);
     return ATL_OK;
 }

@@ -406,15 +406,15 @@ static enum atl_code send_streams(struct compute_move_source *source, struct atl
  * Returns the domain's XML for the target, without backing files where they would be wrong. The copy of a
  * linked clone has no base, and the target finds the layers of a chain by itself.
  */
-static char *describe_domain(struct compute_move_source *source, const char *xml)
+static char *describe_domain(struct compute_move_source *source, struct atl_xml *domain)
 {
-    if (compute_domain_has_layers(xml))
-        return compute_move_xml_without_bases(xml, &source->worker.arena);
+    bool drops_bases = compute_domain_has_layers(domain);
     for (size_t i = 0; i < source->input.volume_count; i++)
-        if (source->input.volumes[i].move != COMPUTE_MOVE_NONE &&
-            compute_volume_is_linked(source->input.volumes[i].volid))
-            return compute_move_xml_without_bases(xml, &source->worker.arena);
-    return atl_arena_strdup(&source->worker.arena, xml);
+        drops_bases |= source->input.volumes[i].move != COMPUTE_MOVE_NONE &&
+                       compute_volume_is_linked(source->input.volumes[i].volid);
+    if (drops_bases)
+        compute_move_drop_bases(domain);
+    return atl_xml_write(domain, &source->worker.arena);
 }
 
 static const char *describe_move(const struct compute_move_volume *volume)
@@ -429,7 +429,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     struct compute_vm_task *worker = &source->worker;
     auto message = pb_qemu_migration_message();
     auto prepare = pb_qemu_prepare_new(&worker->arena);
-    ATL_FREE_AT_EXIT char *xml = NULL;
+    struct atl_xml *domain = NULL;
     ATL_TRY(compute_move_hooks.prepare_move(source, err));
     ATL_TRY(send_streams(source, err));
     source->prepare = message.prepare = prepare;
@@ -445,10 +445,10 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
 
     enum atl_code code = ATL_OK;
     if (source->input.running)
-        code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
+        code = compute_vm_read_domain(worker, &domain, err);
     if (source->input.running && !is_remote(source))
         compute_move_offer_bitmaps(worker, &source->input, compute_move_source_limit(source), prepare);
-    prepare->xml = xml != NULL ? describe_domain(source, xml) : NULL;
+    prepare->xml = domain != NULL ? describe_domain(source, domain) : NULL;
     prepare->cpu = source->cpu;
     prepare->rename = source->renames;
     prepare->n_rename = source->rename_count;

@@ -12,6 +12,7 @@
 #include "core/vm/disk_source.h"
 #include "guest/crash.h"
 #include "guest/handover.h"
+#include "io/xml_read.h"
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/move.h"
@@ -276,7 +277,7 @@ static const char *path_here(const struct compute_machine *machine, const char *
  * source's, or larger. This node may also reach a shared volume in another way: through the kernel, FUSE or
  * QEMU's own driver.
  */
-static const char *set_sources(struct target *target, const struct compute_machine *machine, const char *xml)
+static void set_sources(struct target *target, const struct compute_machine *machine, struct atl_xml *domain)
 {
     for (size_t i = 0; i < target->prepare->n_moving; i++) {
         const Atoll__Qemu__V1__Moving *planned = target->prepare->moving[i];
@@ -286,17 +287,15 @@ static const char *set_sources(struct target *target, const struct compute_machi
         struct compute_volume volume = *found;
         if (compute_move_has_mode(planned, COMPUTE_MOVE_MIRROR) && volume.size_bytes > planned->size_bytes)
             volume.slice_bytes = planned->size_bytes;
-        xml = compute_domain_set_source(xml, &volume, &target->worker.arena);
+        compute_domain_set_source(domain, &volume, &target->worker.arena);
     }
 
     for (size_t i = 0; i < machine->volume_count; i++)
-        if (machine->volumes[i].layer_count > 0 ||
-            !compute_domain_has_source(xml, &machine->volumes[i], &target->worker.arena))
-            xml = compute_domain_set_source(xml, &machine->volumes[i], &target->worker.arena);
-    return compute_domain_retune(xml,
-                                 &(const struct compute_guest){.config = target->worker.file.main->config,
-                                                               .machine = machine,
-                                                               .arena = &target->worker.arena});
+        if (machine->volumes[i].layer_count > 0 || !compute_domain_has_source(domain, &machine->volumes[i]))
+            compute_domain_set_source(domain, &machine->volumes[i], &target->worker.arena);
+    compute_domain_retune(domain, &(const struct compute_guest){.config = target->worker.file.main->config,
+                                                                .machine = machine,
+                                                                .arena = &target->worker.arena});
 }
 
 /* Starts a QEMU process with this node's disks and sockets that waits for the guest's state. */
@@ -308,7 +307,10 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
     struct compute_move_text *texts =
         atl_arena_array(&worker->arena, struct compute_move_text, prepare->n_moving + prepare->n_rename + 1);
     size_t count = 0;
-    ATL_BUF_AT_EXIT struct atl_buf xml = {0};
+    struct atl_xml *domain = NULL;
+    ATL_TRY(atl_xml_read(prepare->xml, strlen(prepare->xml), &worker->arena, &domain, err));
+    const bool keeps_owners =
+        is_remote(target) && atl_xml_find_by(domain, "seclabel", "relabel", "no") != NULL;
     texts[count++] =
         (struct compute_move_text){.from = prepare->run_dir, .to = machine->run_dir, .prefix = true};
     for (size_t i = 0; i < prepare->n_moving; i++) {
@@ -322,17 +324,16 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
             (struct compute_move_text){.from = prepare->rename[i]->from, .to = prepare->rename[i]->to};
 
     /* libvirt does not change the owner of a disk that was on a shared storage of the other cluster. */
-    for (size_t i = 0;
-         is_remote(target) && strstr(prepare->xml, "relabel='no'") != NULL && i < machine->volume_count; i++)
+    for (size_t i = 0; keeps_owners && i < machine->volume_count; i++)
         if (machine->volumes[i].network == NULL)
             compute_vm_give_to_qemu(worker, machine->volumes[i].path);
 
-    const char *domain = compute_domain_move_firmware(
-        compute_domain_without_bridges(prepare->xml, &worker->arena), machine->ovmf_code, &worker->arena);
-    enum atl_code code = compute_move_xml(domain, texts, count, &worker->arena, &xml, err);
-    if (code == ATL_OK)
-        code = worker->driver->start(worker->hypervisor, worker->spec->vmid,
-                                     set_sources(target, machine, xml.data), true, err);
+    compute_domain_drop_bridges(domain, &worker->arena);
+    compute_domain_move_firmware(domain, machine->ovmf_code);
+    compute_move_domain(domain, texts, count, &worker->arena);
+    set_sources(target, machine, domain);
+    enum atl_code code = worker->driver->start(worker->hypervisor, worker->spec->vmid,
+                                               atl_xml_write(domain, &worker->arena), true, err);
     target->started = code == ATL_OK;
 
     /*
@@ -430,7 +431,7 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
         code = compute_ports_plug(worker->task,
                                   compute_vm_task_ports(worker, worker->file.main->config, NULL), err);
     if (code == ATL_OK)
-        compute_vm_warn_of_mtus(worker, target->prepare->xml, &machine, NULL);
+        compute_vm_warn_of_mtus(worker, atl_xml_of(target->prepare->xml, &worker->arena), &machine, NULL);
     if (code == ATL_OK)
         code = export_disks(target, &machine, err);
     target->takes_bitmaps = code == ATL_OK && target->prepare->n_bitmap > 0 && !is_remote(target) &&

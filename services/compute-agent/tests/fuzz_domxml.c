@@ -4,6 +4,7 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 #include "core/vm/update.h"
+#include "io/xml_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -34,8 +35,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     atl_assert(document != NULL);
     xmlFreeDoc(document);
     struct compute_update_plan plan = {0};
-    (void)compute_domain_boot(text, "net0");
-    (void)compute_released(compute_unplugging(&file), text, &arena);
+    const struct atl_xml *domain = atl_xml_of(text, &arena) ?: atl_xml_of(xml.out.data, &arena);
+    (void)compute_domain_boot(domain, "net0");
+    (void)compute_released(compute_unplugging(&file), domain, &arena);
     atl_assert(compute_domain_same(file.main->config, file.main->config, NULL));
     compute_pending_apply(&file, 100, &plan);
     ATL_BUF_AT_EXIT struct atl_buf out = {0};

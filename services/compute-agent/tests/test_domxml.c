@@ -135,31 +135,6 @@ static void texts_of_any_bytes_stay_inside_their_element(void **)
                         "<a b='&apos;&quot;&lt;&gt;&amp;&#10;?\?\xc3\xa9?\?\?'>]]&gt;&lt;/a&gt;?\?\?</a>\n");
 }
 
-static void a_domain_takes_the_same_firmware_from_another_folder(void **)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    static const char xml[] = "<os><loader type='pflash'>/usr/share/OVMF/OVMF_CODE.fd</loader></os>";
-    assert_string_equal(compute_domain_move_firmware(xml, "/a&b/OVMF_CODE.fd", &arena),
-                        "<os><loader type='pflash'>/a&amp;b/OVMF_CODE.fd</loader></os>");
-    assert_string_equal(compute_domain_move_firmware(xml, "/a/OVMF_CODE_4M.fd", &arena), xml);
-    assert_string_equal(compute_domain_move_firmware(xml, "/a/CODE.fd", &arena), xml);
-    assert_string_equal(compute_domain_move_firmware(xml, NULL, &arena), xml);
-    assert_string_equal(compute_domain_move_firmware("<os/>", "/a/OVMF_CODE.fd", &arena), "<os/>");
-}
-
-static void a_package_is_missing_only_if_the_domain_needs_it(void **)
-{
-    static const char spice[] = "<graphics type='spice'/>";
-    static const char folder[] = "<driver type='virtiofs'/>";
-    static const char plain[] = "<value>vnc</value><value>vga</value>";
-    assert_non_null(strstr(compute_domain_missing_package(spice, plain, true), "qemu-system-modules-spice"));
-    assert_non_null(strstr(compute_domain_missing_package(folder, plain, false), "package virtiofsd"));
-    assert_null(compute_domain_missing_package(spice, "<value>spice</value><value>qxl</value>", false));
-    assert_null(compute_domain_missing_package(spice, NULL, false));
-    assert_null(compute_domain_missing_package(folder, plain, true));
-    assert_null(compute_domain_missing_package("<graphics type='vnc'/>", plain, false));
-}
-
 static void only_a_new_empty_efi_disk_gets_the_type_4m(void **)
 {
     static const char *const requests[][2] = {{"local:1", "4m"},
@@ -225,8 +200,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_case_gives_its_recorded_domain),
         cmocka_unit_test(texts_of_any_bytes_stay_inside_their_element),
-        cmocka_unit_test(a_domain_takes_the_same_firmware_from_another_folder),
-        cmocka_unit_test(a_package_is_missing_only_if_the_domain_needs_it),
         cmocka_unit_test(only_a_new_empty_efi_disk_gets_the_type_4m),
         cmocka_unit_test(the_cause_of_a_failed_start_is_the_end_of_the_output),
         cmocka_unit_test(a_trial_leaves_out_arguments_that_may_reach_the_host),

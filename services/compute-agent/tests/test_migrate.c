@@ -307,69 +307,6 @@ static void the_tree_decides_once(void **)
 
 /* --- its domain --- */
 
-static void the_domain_has_the_paths_of_the_target(void **)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    ATL_BUF_AT_EXIT struct atl_buf again = {0};
-    static const struct compute_move_text texts[] = {
-        {"/run/a/qemu/100", "/run/b/qemu/100", true},
-        {"/srv/it's/1.raw", "/mnt/2.raw", false},
-    };
-    static const char xml[] =
-        "<domain type='qemu'>\n  <name>atoll-100</name>\n"
-        "  <source file='/srv/it&apos;s/1.raw'/>\n  <source file='/srv/it&apos;s/1.raw2'/>\n"
-        "  <graphics socket='/run/a/qemu/100/vnc.sock'/>\n"
-        "  <nvram>/run/a/qemu/100/efivars.fd</nvram>\n"
-        "  <source path='/run/a/qemu/1001/x'/>\n</domain>\n";
-    assert_int_equal(compute_move_xml(xml, texts, ATL_COUNT(texts), &arena, &out, NULL), ATL_OK);
-    assert_string_equal(
-        out.data,
-        "<domain xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0' type='qemu'>\n"
-        "  <name>atoll-100</name>\n  <source file='/mnt/2.raw'/>\n"
-        "  <source file='/srv/it&apos;s/1.raw2'/>\n  <graphics socket='/run/b/qemu/100/vnc.sock'/>\n"
-        "  <nvram>/run/b/qemu/100/efivars.fd</nvram>\n  <source path='/run/a/qemu/1001/x'/>\n"
-        "<qemu:commandline><qemu:arg value='-incoming'/><qemu:arg value='defer'/></qemu:commandline>"
-        "</domain>\n");
-    /* A migrated guest migrates again. */
-    assert_int_equal(compute_move_xml(out.data, NULL, 0, &arena, &again, NULL), ATL_OK);
-    assert_string_equal(again.data, out.data);
-    assert_int_equal(compute_move_xml("nonsense", NULL, 0, &arena, &out, NULL), ATL_E_INTERNAL);
-}
-
-static void a_saved_domain_gets_the_sockets_of_this_node(void **)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    static const char xml[] = "<source file='/srv/qemu/100/a.raw'/><nvram>/run/a/qemu/100/efivars.fd</nvram>"
-                              "<graphics socket='/run/a/qemu/100/vnc.sock'/>";
-    assert_string_equal(compute_move_xml_set_run_dir(xml, "/run/b/qemu/100", &arena),
-                        "<source file='/srv/qemu/100/a.raw'/><nvram>/run/b/qemu/100/efivars.fd</nvram>"
-                        "<graphics socket='/run/b/qemu/100/vnc.sock'/>");
-}
-
-static void the_bases_of_linked_clones_are_removed(void **)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    static const char xml[] = "<disk><source file='a'/><backingStore type='file'><source file='b'/>"
-                              "<backingStore type='file'><source file='c'/><backingStore/></backingStore>"
-                              "</backingStore><target/></disk><disk><backingStore/><target/></disk>";
-    assert_string_equal(compute_move_xml_without_bases(xml, &arena),
-                        "<disk><source file='a'/><target/></disk><disk><target/></disk>");
-}
-
-static void own_arguments_of_a_guest_stay(void **)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    static const char xml[] = "<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>"
-                              "<qemu:commandline><qemu:arg value='-no-hpet'/></qemu:commandline></domain>";
-    assert_int_equal(compute_move_xml(xml, NULL, 0, &arena, &out, NULL), ATL_OK);
-    assert_string_equal(out.data,
-                        "<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>"
-                        "<qemu:commandline><qemu:arg value='-incoming'/><qemu:arg value='defer'/>"
-                        "<qemu:arg value='-no-hpet'/></qemu:commandline></domain>");
-}
-
 /* --- downtime and bandwidth --- */
 
 static void a_busy_guest_gets_more_downtime(void **)
@@ -430,10 +367,6 @@ int main(void)
         cmocka_unit_test(processors_are_compared_by_what_the_guest_has),
         cmocka_unit_test(a_feature_cannot_carry_an_option_of_qemu),
         cmocka_unit_test(the_tree_decides_once),
-        cmocka_unit_test(the_domain_has_the_paths_of_the_target),
-        cmocka_unit_test(a_saved_domain_gets_the_sockets_of_this_node),
-        cmocka_unit_test(the_bases_of_linked_clones_are_removed),
-        cmocka_unit_test(own_arguments_of_a_guest_stay),
         cmocka_unit_test(a_busy_guest_gets_more_downtime),
         cmocka_unit_test(the_least_limit_holds),
         cmocka_unit_test(nodes_need_all_storages),

@@ -4,6 +4,7 @@
 #include "core/vm/config.h"
 #include "core/vm/disk_source.h"
 #include "core/vm/domxml.h"
+#include "io/xml_read.h"
 
 static void a_fix_counts_only_in_the_versions_that_have_it(void **)
 {
@@ -75,15 +76,16 @@ static void a_domain_that_arrives_gets_the_settings_of_this_node(void **)
     const struct compute_guest guest =
         read_guest("scsi0: /a,discard=on\nscsi1: /b,discard=on,aio=io_uring\n", &machine, &arena);
     compute_domain_xml(&guest, &xml);
-    assert_string_equal(compute_domain_driver_value(xml.out.data, "scsi0", "detect_zeroes", &arena), "unmap");
-    assert_string_equal(compute_domain_driver_value(xml.out.data, "scsi0", "io", &arena), "io_uring");
+    struct atl_xml *domain = atl_xml_of(xml.out.data, &arena);
+    assert_string_equal(compute_domain_driver_value(domain, "scsi0", "detect_zeroes"), "unmap");
+    assert_string_equal(compute_domain_driver_value(domain, "scsi0", "io"), "io_uring");
     machine.qemu = compute_qemu_traits_of("10.0.10");
     volumes[0].medium = volumes[1].medium = COMPUTE_SLOW_DEVICE;
-    const char *moved = compute_domain_retune(xml.out.data, &guest);
-    assert_string_equal(compute_domain_driver_value(moved, "scsi0", "detect_zeroes", &arena), "on");
-    assert_string_equal(compute_domain_driver_value(moved, "scsi0", "io", &arena), "native");
-    assert_string_equal(compute_domain_driver_value(moved, "scsi1", "detect_zeroes", &arena), "unmap");
-    assert_string_equal(compute_domain_driver_value(moved, "scsi1", "io", &arena), "io_uring");
+    compute_domain_retune(domain, &guest);
+    assert_string_equal(compute_domain_driver_value(domain, "scsi0", "detect_zeroes"), "on");
+    assert_string_equal(compute_domain_driver_value(domain, "scsi0", "io"), "native");
+    assert_string_equal(compute_domain_driver_value(domain, "scsi1", "detect_zeroes"), "unmap");
+    assert_string_equal(compute_domain_driver_value(domain, "scsi1", "io"), "io_uring");
 }
 
 int main(void)

@@ -3,6 +3,7 @@
 
 #include "core/vm/config.h"
 #include "core/vm/update.h"
+#include "io/xml_read.h"
 
 struct step {
     const char *name;
@@ -271,9 +272,12 @@ static void late_releases_of_processors_and_memory_are_recorded(void **)
         struct compute_file file;
         struct compute_update_plan plan;
         struct atl_errors errors = {0};
-        const struct compute_change change = {.vmid = 100, .running = true, .domain = cases[i].domain};
+        const struct compute_change change = {
+            .vmid = 100,
+            .running = true,
+            .domain = atl_xml_of(atl_arena_format(&arena, "<domain>%s</domain>", cases[i].domain), &arena)};
         assert_int_equal(compute_file_read(text, strlen(text), &arena, &file, NULL), ATL_OK);
-        assert_int_equal(compute_has_shrunk(&file, cases[i].domain), i > 0);
+        assert_int_equal(compute_has_shrunk(&file, change.domain), i > 0);
         assert_int_equal(compute_update(&file, &change, &plan, &errors, NULL), ATL_OK);
         assert_int_equal(file.main->config->vcpus, cases[i].vcpus);
         assert_string_equal(compute_setting_get(file.main->config, "memory", &arena), cases[i].memory);
@@ -298,8 +302,11 @@ static bool is_pending_on(const char *disk_type, const char *aio, const char *pa
         .vmid = 100,
         .set = set.main->config,
         .running = true,
-        .domain = atl_arena_format(&arena, "<disk type='%s'><driver io='%s'/><alias name='ua-scsi0'/></disk>",
-                                   disk_type, aio)};
+        .domain = atl_xml_of(
+            atl_arena_format(
+                &arena, "<domain><disk type='%s'><driver io='%s'/><alias name='ua-scsi0'/></disk></domain>",
+                disk_type, aio),
+            &arena)};
     assert_atl_ok(compute_update(&file, &change, &plan, &errors, &err), &err);
     return compute_pending_any(&file);
 }

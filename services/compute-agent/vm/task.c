@@ -2,6 +2,7 @@
 #include "vm/task.h"
 
 #include "atoll/qemu/v1/work.atl.h"
+#include "io/xml_read.h"
 #include "task/preview.h"
 #include "vm/hooks.h"
 
@@ -109,4 +110,14 @@ enum atl_code compute_vm_write_config(struct compute_vm_task *worker, struct atl
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_file_write(&worker->file, &text);
     return compute_guest_write_file(&worker->guest, &text, err);
+}
+
+enum atl_code compute_vm_read_domain(struct compute_vm_task *worker, struct atl_xml **ret_domain,
+                                     struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *xml = NULL;
+    if (worker->driver->domain == NULL)
+        return ATL_OK;
+    ATL_TRY(worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err));
+    return atl_xml_read(xml, strlen(xml), &worker->arena, ret_domain, err);
 }

@@ -18,6 +18,7 @@
 #include "guest/check.h"
 #include "guest/task.h"
 #include "guest/task_ports.h"
+#include "pure/formats/xml.h"
 
 struct compute_vm_task {
     struct atl_task *task;
@@ -148,21 +149,25 @@ void compute_vm_read_host_dns(struct compute_cloudinit_info *info, struct atl_ar
 
 /* --- network interfaces (task_net.c) --- */
 
+/* Reads and parses the domain of the running guest. It leaves *ret_domain unchanged if the driver has no
+ * domains. */
+enum atl_code compute_vm_read_domain(struct compute_vm_task *worker, struct atl_xml **ret_domain,
+                                     struct atl_error *err);
 /* Like compute_vm_ports(). A simulated guest has no ports. */
 Atoll__Network__V1__PortsRequest *compute_vm_task_ports(struct compute_vm_task *worker,
                                                         const Atoll__Qemu__V1__Config *config,
                                                         const char *only);
 /*
- * Connects an interface of the running guest as worker->file describes it. `element` is its XML in the
+ * Connects an interface of the running guest as worker->file describes it. `element` is its part of the
  * domain.
  */
-enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char *name, const char *element,
-                                     struct atl_error *err);
+enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char *name,
+                                     struct atl_xml *element, struct atl_error *err);
 /* Warns of each interface of a running domain whose bridge has a lower MTU. only: a name, or NULL. */
-void compute_vm_warn_of_mtus(struct compute_vm_task *worker, const char *domain,
+void compute_vm_warn_of_mtus(struct compute_vm_task *worker, const struct atl_xml *domain,
                              const struct compute_machine *machine, const char *only);
 /* Adds the device with its link down, and then connects it. Removes it again after a failure. */
-enum atl_code compute_vm_add_net(struct compute_vm_task *worker, const char *name, const char *element,
+enum atl_code compute_vm_add_net(struct compute_vm_task *worker, const char *name, struct atl_xml *element,
                                  struct atl_error *err);
 
 /* --- devices (task_devices.c, task_tpm.c) --- */

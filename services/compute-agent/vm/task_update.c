@@ -12,6 +12,7 @@
 #include "guest/preview.h"
 #include "guest/task_bin.h"
 #include "guest/task_volumes.h"
+#include "io/xml_read.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 #include "pure/storage/volid.h"
@@ -50,21 +51,10 @@ struct hot {
     const struct compute_file *before; /* configuration of the running guest */
     struct compute_guest guest;        /* with the new configuration */
     struct compute_machine machine;
-    const char *done;   /* settings already applied */
-    const char *domain; /* XML before the change; NULL: the driver has none */
+    const char *done;       /* settings already applied */
+    struct atl_xml *domain; /* before the change; NULL: the driver has none */
     atl_ns release_by;
 };
-
-/* Reads the live domain XML into the arena. Leaves *ret_xml unchanged if the driver has no domains. */
-static enum atl_code read_domain(struct compute_vm_task *worker, const char **ret_xml, struct atl_error *err)
-{
-    ATL_FREE_AT_EXIT char *xml = NULL;
-    if (worker->driver->domain == NULL)
-        return ATL_OK;
-    ATL_TRY(worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err));
-    *ret_xml = atl_arena_strdup(&worker->arena, xml);
-    return ATL_OK;
-}
 
 /* A detach succeeds even if the guest keeps the device. libvirt takes the device out of the domain when it
  * reports DEVICE_REMOVED. */
@@ -73,8 +63,8 @@ static enum atl_code await_release(const struct hot *hot, const char *name, stru
     struct atl_wait wait =
         atl_task_wait(hot->worker->task, hot->release_by - atl_clock_monotonic(), 100 * ATL_MS);
     for (;;) {
-        const char *domain = "";
-        ATL_TRY(read_domain(hot->worker, &domain, err));
+        struct atl_xml *domain = NULL;
+        ATL_TRY(compute_vm_read_domain(hot->worker, &domain, err));
         if (!compute_domain_has(domain, name))
             return ATL_OK;
         if (!atl_wait_pause(&wait))
@@ -167,7 +157,7 @@ static enum atl_code change_vcpus(const struct hot *hot, struct atl_error *err)
     uint32_t count = compute_vcpus_now(hot->guest.config);
     /* Without KVM, QEMU 7.2 crashes after a processor was unplugged. */
     if (count < compute_vcpus_now(hot->before->main->config) && hot->domain != NULL &&
-        strstr(hot->domain, "<domain type='kvm'") == NULL)
+        !atl_xml_has(hot->domain, "type", "kvm"))
         return atl_fail(err, ATL_E_STATE, "vcpus", "processors cannot be unplugged without KVM");
     return hot->worker->driver->set_vcpus(hot->worker->hypervisor, hot->guest.vmid, count, err);
 }
@@ -176,7 +166,7 @@ static enum atl_code change_vcpus(const struct hot *hot, struct atl_error *err)
 static enum atl_code change_memory(const struct hot *hot, struct atl_error *err)
 {
     constexpr int BLOCK_MIB = 128; /* Linux adds memory in blocks of this size */
-    const char *domain = hot->domain;
+    struct atl_xml *domain = hot->domain;
     uint64_t wanted = compute_memory_mib(hot->guest.config);
     uint64_t present =
         domain != NULL ? compute_domain_memory_mib(domain) : compute_memory_mib(hot->before->main->config);
@@ -194,7 +184,7 @@ static enum atl_code change_memory(const struct hot *hot, struct atl_error *err)
                             "memory shrinks only to a size that it had since the start");
         present = compute_domain_top_dimm(domain);
         ATL_TRY(unplug_by_name(hot, atl_arena_format(&hot->worker->arena, "dimm%" PRIu64, present), err));
-        ATL_TRY(read_domain(hot->worker, &domain, err));
+        ATL_TRY(compute_vm_read_domain(hot->worker, &domain, err));
     }
     return ATL_OK;
 }
@@ -229,7 +219,7 @@ static const struct compute_drive *find_drive(const struct hot *hot, const char 
 }
 
 /* Sets hot->guest.iothread to a thread that no device of the running guest uses. */
-static enum atl_code provide_iothread(struct hot *hot, const char *domain, struct atl_error *err)
+static enum atl_code provide_iothread(struct hot *hot, struct atl_xml *domain, struct atl_error *err)
 {
     hot->guest.iothread = compute_domain_free_iothread(domain);
     if (hot->guest.iothread <= compute_domain_iothreads(domain))
@@ -244,7 +234,7 @@ static const char *scsi_name(const struct hot *hot, uint32_t index)
 }
 
 /* A guest overlooks the request while it still adds the controller. *ret_domain is the domain afterwards. */
-static enum atl_code unplug_controller(const struct hot *hot, uint32_t index, const char **ret_domain,
+static enum atl_code unplug_controller(const struct hot *hot, uint32_t index, struct atl_xml **ret_domain,
                                        struct atl_error *err)
 {
     const char *xml =
@@ -252,7 +242,7 @@ static enum atl_code unplug_controller(const struct hot *hot, uint32_t index, co
     struct atl_wait wait = atl_task_wait(hot->worker->task, 2 * RELEASE_WITHIN, 500 * ATL_MS);
     do {
         (void)send_device(hot, COMPUTE_DETACH, xml, NULL); /* it fails while an earlier request is open */
-        ATL_TRY(read_domain(hot->worker, ret_domain, err));
+        ATL_TRY(compute_vm_read_domain(hot->worker, ret_domain, err));
         if (!compute_domain_has_controller(*ret_domain, index))
             return ATL_OK;
     } while (atl_wait_pause(&wait));
@@ -266,8 +256,8 @@ static enum atl_code plug_controller(struct hot *hot, uint32_t index, const stru
     const bool has_iothread = drive != NULL && compute_drive_wants_iothread(hot->guest.config, drive);
     const int64_t queues = drive != NULL && drive->drive->queues > 0 ? drive->drive->queues : 0;
     COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
-    const char *domain = "";
-    ATL_TRY(read_domain(hot->worker, &domain, err));
+    struct atl_xml *domain = NULL;
+    ATL_TRY(compute_vm_read_domain(hot->worker, &domain, err));
     if (compute_domain_has_controller(domain, index)) {
         if (drive == NULL || compute_domain_controller_fits(domain, index, has_iothread, (uint64_t)queues))
             return ATL_OK;
@@ -283,8 +273,8 @@ static enum atl_code plug_controller(struct hot *hot, uint32_t index, const stru
 static void unplug_idle_controllers(const struct hot *hot)
 {
     constexpr int CONTROLLERS = 31;
-    const char *domain = "";
-    enum atl_code code = read_domain(hot->worker, &domain, NULL);
+    struct atl_xml *domain = NULL;
+    enum atl_code code = compute_vm_read_domain(hot->worker, &domain, NULL);
     for (uint32_t index = CONTROLLERS; code == ATL_OK && index-- > 0;) {
         if (compute_domain_has(domain, scsi_name(hot, index)))
             return;
@@ -299,7 +289,7 @@ static void unplug_idle_controllers(const struct hot *hot)
  */
 static enum atl_code prepare_disk(struct hot *hot, const struct compute_drive *drive, struct atl_error *err)
 {
-    const char *domain = "";
+    struct atl_xml *domain = NULL;
     if (hot->domain == NULL || drive == NULL)
         return ATL_OK;
     if (drive->bus == COMPUTE_SCSI && compute_scsi_is_single(hot->guest.config)) {
@@ -312,7 +302,7 @@ static enum atl_code prepare_disk(struct hot *hot, const struct compute_drive *d
     }
     if (!compute_drive_wants_iothread(hot->guest.config, drive))
         return ATL_OK;
-    ATL_TRY(read_domain(hot->worker, &domain, err));
+    ATL_TRY(compute_vm_read_domain(hot->worker, &domain, err));
     return provide_iothread(hot, domain, err);
 }
 
@@ -331,10 +321,10 @@ static enum atl_code change_disk_limits(const struct hot *hot, const char *name,
 static enum atl_code change_tablet(const struct hot *hot, struct atl_error *err)
 {
     const bool is_wanted = !hot->guest.config->has_tablet || hot->guest.config->tablet;
-    if (hot->domain == NULL || is_wanted == (strstr(hot->domain, "<input type='tablet'") != NULL))
+    if (hot->domain == NULL || is_wanted == (atl_xml_find_by(hot->domain, "input", "type", "tablet") != NULL))
         return ATL_OK;
     const bool is_on_chipset = is_wanted && compute_has_pve_hardware(hot->before->main->config) &&
-                               strstr(hot->domain, "<controller type='usb' index='1'") != NULL;
+                               compute_domain_controller(hot->domain, "usb", 1) != NULL;
     return send_device(hot, is_wanted ? COMPUTE_ATTACH : COMPUTE_DETACH,
                        is_on_chipset
                            ? "<input type='tablet' bus='usb'><address type='usb' bus='1' port='1'/></input>"
@@ -403,15 +393,17 @@ static enum atl_code hotplug_net(struct hot *hot, enum compute_hot_kind kind, co
         return remove_port(hot, name, err);
     ATL_TRY(look_up_device(hot, config, name, err));
     (void)device_xml(hot, config, name, &xml); /* it has a port, so it is configured */
-    const char *present = compute_domain_net(hot->domain, name, &worker->arena);
+    struct atl_xml *present = compute_domain_device(hot->domain, name);
+    struct atl_xml *wanted = NULL;
+    ATL_TRY(atl_xml_read(xml.out.data, xml.out.length, &worker->arena, &wanted, err));
     if (kind == COMPUTE_HOT_NET_CHANGE && present != NULL &&
-        (compute_net_guest_mtu(present) == compute_net_guest_mtu(xml.out.data) || inherits_mtu(hot, name))) {
+        (compute_net_guest_mtu(present) == compute_net_guest_mtu(wanted) || inherits_mtu(hot, name))) {
         compute_vm_warn_of_mtus(worker, hot->domain, &hot->machine, name);
         return compute_vm_connect_net(worker, name, present, err);
     }
     if (present != NULL)
         ATL_TRY(remove_port(hot, name, err));
-    return compute_vm_add_net(worker, name, xml.out.data, err);
+    return compute_vm_add_net(worker, name, wanted, err);
 }
 
 static enum atl_code hotplug_setting(struct hot *hot, enum compute_hot_kind kind, const char *name,
@@ -538,7 +530,7 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
     enum atl_code code =
         compute_file_read(worker->guest.file.bytes, worker->guest.file.size, &worker->arena, &before, err);
     if (code == ATL_OK && change->running)
-        code = read_domain(worker, &hot.domain, err);
+        code = compute_vm_read_domain(worker, &hot.domain, err);
     change->domain = hot.domain;
     while (code == ATL_OK) {
         const char *failed = "";
@@ -579,7 +571,7 @@ static enum atl_code settle_volumes(struct compute_vm_task *worker, struct atl_e
     const char *note = atl_task_read_note(worker->task, worker->spec->upid, "loose", &worker->arena);
     char *rest = atl_arena_strdup(&worker->arena, note);
     enum compute_state state = COMPUTE_STOPPED;
-    const char *domain = NULL;
+    struct atl_xml *domain = NULL;
     bool is_changed = false;
     if (rest[0] == '\0')
         return ATL_OK;
@@ -587,7 +579,7 @@ static enum atl_code settle_volumes(struct compute_vm_task *worker, struct atl_e
     if (code == ATL_OK)
         code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK && state != COMPUTE_STOPPED)
-        code = read_domain(worker, &domain, err);
+        code = compute_vm_read_domain(worker, &domain, err);
     for (const char *volid = strsep(&rest, "\n"); code == ATL_OK && rest != NULL;
          volid = strsep(&rest, "\n")) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
@@ -629,7 +621,7 @@ enum atl_code compute_vm_preview_config(struct atl_task *task, struct atl_error 
     ATL_TRY(worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err));
     struct compute_change change = requested_change(worker.spec, state);
     if (change.running)
-        ATL_TRY(read_domain(&worker, &change.domain, err));
+        ATL_TRY(compute_vm_read_domain(&worker, &change.domain, err));
     ATL_TRY(update_file(&worker, &change, &plan, err));
     const struct compute_preview_loss loss = {
         .deletion = {.volumes = plan.freed, .volume_count = plan.freed_count}, .runs = change.running};

@@ -9,7 +9,7 @@ constexpr int ATTACH_WITHIN_S = 5;
 
 /* A device that returns has a new number, so the domain still has it with the old one. */
 static enum atl_code attach_usb(struct compute_vm_task *worker, const struct compute_usb_arrival *arrival,
-                                const char *domain, struct atl_error *err)
+                                const struct atl_xml *domain, struct atl_error *err)
 {
     const uint32_t vmid = worker->spec->vmid;
     const struct compute_host_device device = {arrival->name, arrival->address};
@@ -34,12 +34,12 @@ static enum atl_code attach_usb(struct compute_vm_task *worker, const struct com
 enum atl_code compute_vm_task_usb(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_FREE_AT_EXIT char *domain = NULL;
+    struct atl_xml *domain = NULL;
     struct compute_catalog mappings;
     ATL_TRY(compute_vm_task_init(&worker, task, err));
     ATL_TRY(compute_vm_lock_guest(&worker, err));
     ATL_TRY(compute_vm_read_catalog(&worker, COMPUTE_USB, &mappings, err));
-    ATL_TRY(worker.driver->domain(worker.hypervisor, worker.spec->vmid, &domain, err));
+    ATL_TRY(compute_vm_read_domain(&worker, &domain, err));
 
     enum atl_code result = ATL_OK;
     const struct compute_usb_arrival *arrival =

@@ -8,8 +8,9 @@
 
 #include "core/vm/update.h"
 #include "io/log.h"
-#include "vm/vm.h"
+#include "io/xml_read.h"
 #include "pure/codec/guest_file.h"
+#include "vm/vm.h"
 
 constexpr atl_ns POLL_PERIOD = 2 * ATL_SECOND;
 constexpr atl_ns RETRY_TASK_AFTER = 300 * ATL_SECOND;
@@ -38,7 +39,7 @@ static struct watched **find_watched(struct compute_vm_unplugs *unplugs, uint32_
 }
 
 /* Is the guest unlocked, and was it asked to release something? domain, unless NULL: has it done so? */
-static bool awaits_release(const struct atl_file *text, const char *domain)
+static bool awaits_release(const struct atl_file *text, const struct atl_xml *domain)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_file file;
@@ -97,11 +98,13 @@ static void forget_answer(struct compute_job *job)
 }
 
 /* Every change of a running guest first completes these deletions, so an empty change is enough. */
-static void complete_unplug(struct compute_vm_module *qemu, struct watched *guest, const char *domain)
+static void complete_unplug(struct compute_vm_module *qemu, struct watched *guest, const char *xml)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error error = {0};
-    if (!awaits_release(compute_guest_file(qemu->compute, &compute_vm_kind, guest->vmid), domain))
+    const struct atl_xml *domain = atl_xml_of(xml, &arena);
+    if (domain == NULL ||
+        !awaits_release(compute_guest_file(qemu->compute, &compute_vm_kind, guest->vmid), domain))
         return;
     guest->due = atl_clock_monotonic() + RETRY_TASK_AFTER;
     const char *id = atl_arena_format(&arena, "%" PRIu32, guest->vmid);

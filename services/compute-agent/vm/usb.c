@@ -6,6 +6,7 @@
 
 #include "guest/guest.h"
 #include "io/log.h"
+#include "io/xml_read.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"
 #include "vm/vm.h"
@@ -28,14 +29,15 @@ static bool is_busy(const struct compute_vm_module *qemu, uint32_t vmid)
     return info == NULL || info->lock != NULL || compute_guest_has_active_task(qemu->compute, vmid);
 }
 
-static void attach_arrivals(struct compute_vm_module *qemu, uint32_t vmid, const char *domain)
+static void attach_arrivals(struct compute_vm_module *qemu, uint32_t vmid, const char *xml)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error error = {0};
     struct compute_file file;
     const struct compute_catalog mappings = compute_catalog_load(qemu->compute, COMPUTE_USB, &arena);
     if (compute_vm_load_config(qemu, vmid, &arena, &file, NULL, NULL) != ATL_OK ||
-        compute_host_list_usb_arrivals(file.main->config, &mappings, qemu->compute->options.node, domain)
+        compute_host_list_usb_arrivals(file.main->config, &mappings, qemu->compute->options.node,
+                                       atl_xml_of(xml, &arena))
                 ->name == NULL)
         return;
 

@@ -9,7 +9,7 @@
 #include "core/import/package.h"
 #include "core/probe.h"
 #include "import/format/ovf.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 #include "machines/reader.h"
 
 constexpr int PACKAGE_FD = 3;
@@ -20,7 +20,7 @@ static enum atl_code read_machine(struct importer_reader *reader, uint64_t offse
                                   struct atl_error *err)
 {
     struct atl_machine machine = {.arena = &reader->arena, .configuration = reader->job->configuration};
-    const struct atl_xml *envelope = NULL;
+    struct atl_xml *envelope = NULL;
     const size_t length = size <= ATL_XML_MAX_BYTES ? (size_t)size : ATL_XML_MAX_BYTES + 1;
     char *text = atl_arena_alloc(&reader->arena, length + 1);
     const ssize_t count = pread(PACKAGE_FD, text, length, (off_t)offset);

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "core/import/names.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 #include "machines/reader.h"
 
 constexpr int PAGES_MAX = 500;
@@ -16,7 +16,7 @@ static enum atl_code call(struct importer_reader *reader, const struct importer_
                                               .soap = importer_soap_request(soap, &reader->arena),
                                               .size = ATL_XML_MAX_BYTES,
                                               .answer = &answer};
-    const struct atl_xml *envelope = NULL;
+    struct atl_xml *envelope = NULL;
     ATL_TRY(importer_reader_send(reader, &request, err));
     if (atl_xml_read(answer.data, answer.length, &reader->arena, &envelope, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL,

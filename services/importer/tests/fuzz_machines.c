@@ -6,7 +6,7 @@
 #include "core/machines/descriptor.h"
 #include "core/machines/soap.h"
 #include "core/machines/vmx.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -29,7 +29,7 @@ static void read_names(const char *text, struct atl_arena *arena)
 
 static void read_answer(const uint8_t *data, size_t size, struct atl_arena *arena)
 {
-    const struct atl_xml *xml = NULL;
+    struct atl_xml *xml = NULL;
     struct importer_soap_objects objects = {0};
     if (atl_xml_read(data, size, arena, &xml, NULL) != ATL_OK ||
         importer_soap_answer(xml, arena, &xml, NULL) != ATL_OK)

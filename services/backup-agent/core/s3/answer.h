@@ -3,8 +3,8 @@
 #ifndef BACKUP_CORE_S3_ANSWER_H
 #define BACKUP_CORE_S3_ANSWER_H
 
-#include "import/format/xml.h"
 #include "pure/base/error.h"
+#include "pure/formats/xml.h"
 
 /* The id of a version in a bucket that keeps none, and an entity tag that is unknown. */
 #define BACKUP_S3_NONE "-"

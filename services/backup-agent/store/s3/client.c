@@ -10,10 +10,10 @@
 #include "core/s3/sign.h"
 #include "core/store/sync_request.h"
 #include "http/client.h"
-#include "import/xml_read.h"
 #include "io/loop.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "io/xml_read.h"
 #include "pure/base/text.h"
 #include "pure/formats/base64.h"
 #include "pure/formats/url.h"
@@ -47,7 +47,7 @@ struct s3_call {
     struct atl_http_client *client;
     struct atl_arena arena;
     struct atl_buf text;
-    const struct atl_xml *top;
+    struct atl_xml *top;
     const char *id, *tag, *retry_after;
     bool is_too_large;
 };

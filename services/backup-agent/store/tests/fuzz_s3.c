@@ -3,7 +3,7 @@
 
 #include "core/s3/layout.h"
 #include "core/s3/ledger.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 #include "pure/base/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLEANUP(backup_s3_ledger_done) struct backup_s3_ledger ledger = {0};
     const char *header = atl_arena_strndup(&arena, (const char *)data, size);
-    const struct atl_xml *top = NULL;
+    struct atl_xml *top = NULL;
     struct backup_s3_page page = {0};
     struct atl_error error = {0};
     atl_assert(strpbrk(backup_s3_word(header, &arena), " \n") == NULL);

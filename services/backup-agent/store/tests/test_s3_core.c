@@ -8,7 +8,7 @@
 #include "core/s3/rules.h"
 #include "core/s3/sign.h"
 #include "core/store/sync_plan.h"
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 
 #define LEDGER_AT_EXIT ATL_CLEANUP(backup_s3_ledger_done)
 #define MANIFEST       ".cnt/ns/a/ns/ns/vm/100/2026-01-31T12:00:00Z/index.json.blob"
@@ -52,7 +52,7 @@ static void a_signature_covers_escaped_and_sorted_parts(void **)
 
 static const struct atl_xml *parse(const char *text, struct atl_arena *arena)
 {
-    const struct atl_xml *top = NULL;
+    struct atl_xml *top = NULL;
     assert_int_equal(atl_xml_read(text, strlen(text), arena, &top, NULL), ATL_OK);
     return top;
 }

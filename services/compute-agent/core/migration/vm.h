@@ -7,6 +7,7 @@
 
 #include "core/vm/config.h"
 #include "core/vm/processor.h"
+#include "pure/formats/xml.h"
 
 /* How a volume is migrated. Nodes exchange the texts of compute_move_to_text(), so these must not change. */
 enum compute_move {
@@ -143,18 +144,16 @@ struct compute_move_text {
     bool prefix;
 };
 
-/*
- * Converts the source's domain XML into a domain that waits for the incoming migration. Applies `texts` to
- * attribute and element values. Errors: ATL_E_INTERNAL invalid domain XML.
- */
-enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *texts, size_t count,
-                               struct atl_arena *arena, struct atl_buf *out, struct atl_error *err);
+/* Converts the source's domain into one that waits for the migration. Applies `texts` to attributes and
+ * elements. */
+void compute_move_domain(struct atl_xml *domain, const struct compute_move_text *texts, size_t count,
+                         struct atl_arena *arena);
 
 /* Moves the sockets of a domain that another node has saved into run_dir, which ends with /qemu/VMID. */
-const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, struct atl_arena *arena);
+void compute_move_set_run_dir(struct atl_xml *domain, const char *run_dir, struct atl_arena *arena);
 
-/* Removes the backing chains from a domain, so that libvirt reads them from the images. In the arena. */
-char *compute_move_xml_without_bases(const char *xml, struct atl_arena *arena);
+/* Removes the backing chains from a domain, so that libvirt reads them from the images. */
+void compute_move_drop_bases(struct atl_xml *domain);
 
 /*
  * Returns the allowed downtime in ms after this many passes over the guest's memory. It grows from the

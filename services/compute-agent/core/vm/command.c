@@ -6,8 +6,8 @@
 constexpr int NETS_MAX = 32;
 
 /* libvirt numbers the interfaces by their position. The bus and the address end each device. */
-static const char *complete_net(const struct compute_guest *guest, const char *domain, const char *command,
-                                uint32_t index, uint32_t position)
+static const char *complete_net(const struct compute_guest *guest, const struct atl_xml *domain,
+                                const char *command, uint32_t index, uint32_t position)
 {
     struct atl_arena *arena = guest->arena;
     const char *name = atl_arena_format(arena, "net%" PRIu32, index);
@@ -19,7 +19,7 @@ static const char *complete_net(const struct compute_guest *guest, const char *d
         return command;
 
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    const uint64_t mtu = compute_net_guest_mtu(compute_domain_net(domain, name, arena));
+    const uint64_t mtu = compute_net_guest_mtu(compute_domain_device(domain, name));
     const uint32_t boot = compute_domain_boot(domain, name);
     const char *middle = begin + strlen(id);
     atl_buf_add(&out, command, (size_t)(begin - command));
@@ -37,7 +37,7 @@ static const char *complete_net(const struct compute_guest *guest, const char *d
     return atl_arena_strdup(arena, out.data);
 }
 
-const char *compute_command_complete_nets(const struct compute_guest *guest, const char *domain,
+const char *compute_command_complete_nets(const struct compute_guest *guest, const struct atl_xml *domain,
                                           const char *command)
 {
     uint32_t position = 0;

@@ -1,7 +1,6 @@
 /* Tells libvirt where the data of a disk is. */
 #include "core/vm/disk_source.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "core/vm/disks.h"
@@ -90,125 +89,78 @@ char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena)
     return atl_arena_format(arena, "atoll-%.*s", (int)strcspn(volid, ":"), volid);
 }
 
-static bool contains(const char *from, const char *to, const char *text)
-{
-    return memmem(from, (size_t)(to - from), text, strlen(text)) != NULL;
-}
-
 /* Two storages can have images of one name. The secret tells them apart. A LUN has a URL as its path. */
-bool compute_domain_names_volume(const char *xml, const char *volid, const char *path)
+bool compute_domain_names_volume(const struct atl_xml *domain, const char *volid, const char *path)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *usage = atl_arena_format(&arena, "usage='%s'", compute_disk_secret_usage(volid, &arena));
+    const char *usage = compute_disk_secret_usage(volid, &arena);
     const char *slash = strrchr(volid, '/');
-    const char *name =
-        atl_arena_format(&arena, "/%s'", slash != NULL ? slash + 1 : volid + strcspn(volid, ":") + 1);
+    const char *ending =
+        atl_arena_format(&arena, "/%s", slash != NULL ? slash + 1 : volid + strcspn(volid, ":") + 1);
     const char *lun = atl_text_begins(path, "iscsi://") ? strchr(path + 8, '/') : NULL;
-    if (lun != NULL && strstr(xml, atl_arena_format(&arena, "protocol='iscsi' name='%s'", lun + 1)) != NULL)
-        return true;
-    for (const char *disk = strstr(xml, "<disk type='network'"); disk != NULL;
-         disk = strstr(disk + 1, "<disk type='network'")) {
-        const char *end = strstr(disk, "</source>");
-        if (end != NULL && contains(disk, end, usage) && contains(disk, end, name))
+    ATL_XML_EACH (source, domain, "source") {
+        const char *name = atl_xml_attribute(source, "name");
+        if (lun != NULL && atl_xml_has(source, "protocol", "iscsi") && strcmp(name, lun + 1) == 0)
+            return true;
+        if (strcmp(source->parent->name, "disk") == 0 && atl_text_ends(name, ending) &&
+            atl_xml_find_by(source->parent, "secret", "usage", usage) != NULL)
             return true;
     }
-    return compute_domain_names_path(xml, path);
+    return compute_domain_names_path(domain, path);
 }
 
 /* --- for migrations and mirrors --- */
 
-/* Replaces the value of the first attribute `type` after `at`. Returns the rest of the text. */
-static const char *copy_with_type(const char *from, const char *at, const char *type, struct atl_buf *out)
+static struct atl_xml *find_driver(const struct atl_xml *domain, const char *drive)
 {
-    const char *value = strstr(at, " type='") + strlen(" type='");
-    atl_buf_add(out, from, (size_t)(value - from));
-    atl_buf_text(out, type);
-    return strchr(value, '\'');
+    return atl_xml_child(compute_domain_device(domain, drive), "driver");
 }
 
-static const char *find_disk(const char *xml, const char *alias)
+const char *compute_domain_driver_value(const struct atl_xml *domain, const char *drive, const char *name)
 {
-    const char *found = NULL;
-    for (const char *disk = strstr(xml, "<disk type='"); disk != NULL && disk < alias;
-         disk = strstr(disk + 1, "<disk type='"))
-        found = disk;
-    return found;
+    const char *value = atl_xml_attribute(find_driver(domain, drive), name);
+    return value[0] != '\0' ? value : NULL;
 }
 
-/* Returns where the value of this attribute begins in the <driver> of a drive, or NULL. */
-static const char *find_driver_value(const char *xml, const char *drive, const char *name,
-                                     struct atl_arena *arena)
+void compute_domain_set_driver_value(struct atl_xml *domain, const char *drive, const char *name,
+                                     const char *value, struct atl_arena *arena)
 {
-    const char *alias = strstr(xml, atl_arena_format(arena, "<alias name='ua-%s'/>", drive));
-    const char *disk = alias != NULL ? find_disk(xml, alias) : NULL;
-    const char *driver = disk != NULL && !contains(disk, alias, "</disk>") ? strstr(disk, "<driver ") : NULL;
-    const char *key = atl_arena_format(arena, " %s='", name);
-    const char *found =
-        driver != NULL && driver < alias ? memmem(driver, strcspn(driver, ">"), key, strlen(key)) : NULL;
-    return found != NULL ? found + strlen(key) : NULL;
+    if (value != NULL && compute_domain_driver_value(domain, drive, name) != NULL)
+        atl_xml_set(find_driver(domain, drive), name, value, arena);
 }
 
-const char *compute_domain_driver_value(const char *xml, const char *drive, const char *name,
-                                        struct atl_arena *arena)
+unsigned long compute_domain_mirror_index(const struct atl_xml *domain, const char *target)
 {
-    const char *value = find_driver_value(xml, drive, name, arena);
-    return value != NULL ? atl_arena_strndup(arena, value, strcspn(value, "'")) : NULL;
+    ATL_XML_EACH (disk, domain, "disk")
+        if (atl_xml_has(atl_xml_child(disk, "target"), "dev", target))
+            return atl_xml_number(atl_xml_child(atl_xml_child(disk, "mirror"), "source"), "index");
+    return 0;
 }
 
-const char *compute_domain_set_driver_value(const char *xml, const char *drive, const char *name,
-                                            const char *value, struct atl_arena *arena)
+bool compute_domain_has_source(const struct atl_xml *domain, const struct compute_volume *volume)
 {
-    const char *old = find_driver_value(xml, drive, name, arena);
-    return old != NULL
-               ? atl_arena_format(arena, "%.*s%s%s", (int)(old - xml), xml, value, old + strcspn(old, "'"))
-               : xml;
+    const struct atl_xml *disk = compute_domain_device(domain, volume->name);
+    return volume->network != NULL ? atl_xml_has(disk, "type", "network")
+                                   : compute_domain_names_path(disk, volume->path);
 }
 
-unsigned long compute_domain_mirror_index(const char *xml, const char *target)
+void compute_domain_set_source(struct atl_xml *domain, const struct compute_volume *volume,
+                               struct atl_arena *arena)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *end = strstr(xml, atl_arena_format(&arena, "<target dev='%s'", target));
-    const char *disk = end != NULL ? find_disk(xml, end) : NULL;
-    const char *mirror = disk != NULL ? strstr(disk, "<mirror ") : NULL;
-    const char *index = mirror != NULL ? strstr(mirror, " index='") : NULL;
-    return index != NULL && index < end ? strtoul(index + strlen(" index='"), NULL, 10) : 0;
-}
-
-bool compute_domain_has_source(const char *xml, const struct compute_volume *volume, struct atl_arena *arena)
-{
-    const char *alias = strstr(xml, atl_arena_format(arena, "<alias name='ua-%s'/>", volume->name));
-    const char *disk = alias != NULL ? find_disk(xml, alias) : NULL;
-    if (disk == NULL)
-        return false;
-    const char *element = atl_arena_strndup(arena, disk, (size_t)(alias - disk));
-    if (volume->network != NULL)
-        return strstr(element, "<disk type='network'") == element;
-    return compute_domain_names_path(element, volume->path);
-}
-
-const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
-                                      struct atl_arena *arena)
-{
-    const char *alias = strstr(xml, atl_arena_format(arena, "<alias name='ua-%s'/>", volume->name));
-    const char *disk = alias != NULL ? find_disk(xml, alias) : NULL;
-    const char *driver = disk != NULL ? strstr(disk, "<driver name='qemu' type='") : NULL;
-    const char *source = driver != NULL ? strstr(driver, "<source ") : NULL;
-    const char *tag_end = source != NULL && source < alias ? strchr(source, '>') : NULL;
-    const char *closing = tag_end != NULL && tag_end[-1] != '/' ? strstr(tag_end, "</source>") : NULL;
-    if (tag_end == NULL || contains(disk, alias, "</disk>"))
-        return xml;
-    const bool is_file = !volume->block && volume->network == NULL && contains(disk, driver, "type='file'");
-    if (is_file && volume->slice_bytes == 0 && compute_domain_has_source(xml, volume, arena) &&
-        contains(driver, source, atl_arena_format(arena, " type='%s'", volume->format)))
-        return xml;
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    COMPUTE_XML_AT_EXIT struct compute_xml element = {0};
-    const char *rest = copy_with_type(xml, disk, compute_disk_source_type(volume), &out);
-    rest = copy_with_type(rest, driver, volume->format, &out);
-    compute_disk_source_write(volume, volume->shared, &element);
-    if (!contains(source, alias, "<backingStore"))
-        compute_disk_layers_write(volume, &element);
-    atl_buf_add(&out, rest, (size_t)(source - rest));
-    return atl_arena_format(arena, "%s%s%s", out.data, element.out.data,
-                            closing != NULL ? closing + strlen("</source>") : tag_end + 1);
+    struct atl_xml *disk = compute_domain_device(domain, volume->name);
+    struct atl_xml *driver = atl_xml_child(disk, "driver");
+    struct atl_xml *source = atl_xml_child(disk, "source");
+    if (source == NULL || atl_xml_has(driver, "type", ""))
+        return;
+    const bool is_file = !volume->block && volume->network == NULL && atl_xml_has(disk, "type", "file");
+    if (is_file && volume->slice_bytes == 0 && compute_domain_has_source(domain, volume) &&
+        atl_xml_has(driver, "type", volume->format))
+        return;
+    COMPUTE_XML_AT_EXIT struct compute_xml writer = {.parent = disk, .arena = arena};
+    atl_xml_set(disk, "type", compute_disk_source_type(volume), arena);
+    atl_xml_set(driver, "type", volume->format, arena);
+    atl_xml_remove(source);
+    compute_disk_source_write(volume, volume->shared, &writer);
+    if (atl_xml_child(disk, "backingStore") == NULL)
+        compute_disk_layers_write(volume, &writer);
 }

@@ -23,25 +23,25 @@ uint64_t compute_disk_direct_size(const char *format, uint64_t size_bytes);
 char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena);
 
 /* Does a disk of the domain have this volume, as a file, a device or a network source? */
-bool compute_domain_names_volume(const char *xml, const char *volid, const char *path);
+bool compute_domain_names_volume(const struct atl_xml *domain, const char *volid, const char *path);
 
 /* Returns libvirt's number for the new volume of the disk's mirror, or 0. target: such as "sda". */
-unsigned long compute_domain_mirror_index(const char *xml, const char *target);
+unsigned long compute_domain_mirror_index(const struct atl_xml *domain, const char *target);
 
 /* Does the disk with the volume's drive name reach its data as this node would: by that path, or the network?
  */
-bool compute_domain_has_source(const char *xml, const struct compute_volume *volume, struct atl_arena *arena);
+bool compute_domain_has_source(const struct atl_xml *domain, const struct compute_volume *volume);
 /*
  * Gives the disk with the volume's drive name that volume as its source. A file that has the path and the
- * format already stays as it is. Returns the new XML.
+ * format already stays as it is.
  */
-const char *compute_domain_set_source(const char *xml, const struct compute_volume *volume,
-                                      struct atl_arena *arena);
+void compute_domain_set_source(struct atl_xml *domain, const struct compute_volume *volume,
+                               struct atl_arena *arena);
 
-/* Read and replace an attribute of a drive's <driver>. Without that attribute, they return NULL and `xml`. */
-const char *compute_domain_driver_value(const char *xml, const char *drive, const char *name,
-                                        struct atl_arena *arena);
-const char *compute_domain_set_driver_value(const char *xml, const char *drive, const char *name,
-                                            const char *value, struct atl_arena *arena);
+/* Read and replace an attribute of a drive's <driver>. If the driver lacks it, they return NULL and change
+ * nothing. */
+const char *compute_domain_driver_value(const struct atl_xml *domain, const char *drive, const char *name);
+void compute_domain_set_driver_value(struct atl_xml *domain, const char *drive, const char *name,
+                                     const char *value, struct atl_arena *arena);
 
 #endif

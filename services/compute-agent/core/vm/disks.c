@@ -109,17 +109,6 @@ char *compute_memory_storage(const Atoll__Qemu__V1__Config *config, struct atl_a
     return atl_arena_strdup(arena, "local");
 }
 
-bool compute_domain_names_path(const char *xml, const char *path)
-{
-    COMPUTE_XML_AT_EXIT struct compute_xml quoted = {0};
-    compute_xml_empty(&quoted, "t", "v", path, NULL);
-    char *value = strchr(quoted.out.data, '=') + 1;
-    char *end = strrchr(value, *value);
-    *value = *end = '\''; /* libvirt's quotes */
-    end[1] = '\0';
-    return strstr(xml, value) != NULL;
-}
-
 char *compute_config_digest(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
 {
     char *digest = atl_arena_alloc(arena, ATL_DIGEST_SIZE);

@@ -38,8 +38,6 @@ bool compute_disk_can_snapshot(const struct compute_disk *disk, const char *meth
 bool compute_is_disk_name(const char *name);
 /* Returns `vmstatestorage`, or the storage of the first disk, or "local". */
 char *compute_memory_storage(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
-/* Does the XML of a domain have this path as the value of an attribute? */
-bool compute_domain_names_path(const char *xml, const char *path);
 /* A digest of the settings, in the arena. */
 char *compute_config_digest(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
 

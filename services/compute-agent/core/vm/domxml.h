@@ -6,6 +6,7 @@
 #define COMPUTE_CORE_VM_DOMXML_H
 
 #include "atoll/storage/v1/volume.pb-c.h"
+#include "core/vm/domain.h"
 #include "core/vm/drive.h"
 #include "core/vm/qemu_versions.h"
 #include "core/vm/xml.h"
@@ -111,22 +112,16 @@ void compute_net_xml(const struct compute_guest *guest, const Atoll__Qemu__V1__N
                      struct compute_xml *xml);
 
 /*
- * Returns a domain from another node with the settings of its disks that this node's QEMU and volumes need.
+ * Gives a domain from another node the settings of its disks that this node's QEMU and volumes need.
  * The guest sees none of them.
  */
-const char *compute_domain_retune(const char *xml, const struct compute_guest *guest);
+void compute_domain_retune(struct atl_xml *domain, const struct compute_guest *guest);
 
 /* For hotplug with virtio-scsi-single: the controller of scsiINDEX. */
 void compute_scsi_controller_xml(const struct compute_guest *guest, uint32_t index, struct compute_xml *xml);
 bool compute_scsi_is_virtio(const Atoll__Qemu__V1__Config *config);
 bool compute_scsi_is_single(const Atoll__Qemu__V1__Config *config);
 bool compute_drive_wants_iothread(const Atoll__Qemu__V1__Config *config, const struct compute_drive *drive);
-/* In a running domain: the number of I/O threads, the lowest id that no device uses, and a SCSI controller.
- */
-uint32_t compute_domain_iothreads(const char *xml);
-uint32_t compute_domain_free_iothread(const char *xml);
-bool compute_domain_has_controller(const char *xml, uint32_t index);
-bool compute_domain_controller_fits(const char *xml, uint32_t index, bool has_iothread, uint64_t queues);
 
 /* An I/O limit of a disk, with libvirt's name. 0: no limit. */
 constexpr int COMPUTE_DISK_LIMITS = 18;
@@ -156,30 +151,13 @@ const Atoll__Qemu__V1__Cpu *compute_guest_cpu(const struct compute_guest *guest)
 
 /* Write one device, for hotplug. A memory module is named after the memory below it: "dimm2048". */
 void compute_usb_xml(const struct compute_guest *guest, const char *name, struct compute_xml *xml);
-/* True if the device of that name in a running domain is the one at "BUS/DEVICE". */
-bool compute_domain_has_usb(const char *xml, const char *name, const char *address);
 void compute_dimm_xml(uint64_t below_mib, uint64_t size_mib, struct compute_xml *xml);
-/* The memory of a running domain in MiB, and the start of its highest module; 0: it has none. */
-uint64_t compute_domain_memory_mib(const char *xml);
-uint64_t compute_domain_top_dimm(const char *xml);
-/* The number of plugged processors of a running domain; 0: unknown. */
-uint64_t compute_domain_vcpus(const char *xml);
 
 /* The files of the package ovmf or qemu-efi-aarch64 that the configuration needs. Firmware without
  * variables has NULL in *ret_vars. */
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars);
 /* True if the configuration needs the 2M firmware, which Debian 13 no longer ships. */
 bool compute_uses_small_ovmf(const Atoll__Qemu__V1__Config *config);
-/*
- * Returns the domain with its firmware at `path`, if both name a file of the same name. The domain may come
- * from another node or from before an upgrade. path may be NULL.
- */
-const char *compute_domain_move_firmware(const char *xml, const char *path, struct atl_arena *arena);
-/*
- * Returns an error text that names a package which the domain needs and the node lacks, or NULL.
- * capabilities: libvirt's domain capabilities, or NULL if they are unknown.
- */
-const char *compute_domain_missing_package(const char *xml, const char *capabilities, bool has_virtiofsd);
 bool compute_uses_snp(const Atoll__Qemu__V1__Config *config);
 bool compute_agent_uses_isa(const Atoll__Qemu__V1__Config *config);
 /* The lowest serial port that is not configured; COMPUTE_SERIAL_PORTS: none. */
@@ -201,26 +179,10 @@ const char *compute_mdev_uuid(uint32_t vmid, uint32_t index, struct atl_arena *a
 /* Do the two configurations give the same domain on every node?
  * `domain` is the running one of `left`, which tells the choices of its node; it may be NULL. */
 bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right,
-                         const char *domain);
-/* Does a running domain, as libvirt prints it, have this drive or interface ("net0")? */
-bool compute_domain_has(const char *xml, const char *name);
-/* The path of COMPUTE_AGENT_SOCKET in that domain, or NULL. */
-const char *compute_domain_agent_socket(const char *xml, struct atl_arena *arena);
-/* The position of the device in the boot order of that domain, from 1; 0: none. */
-uint32_t compute_domain_boot(const char *xml, const char *name);
+                         const struct atl_xml *domain);
 
 /* Sets the MTUs that "net0=1400,net1=0" names; 0 removes one. Errors: ATL_E_INVALID for nets-host-mtu. */
 enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *list, struct atl_error *err);
-/* Returns such a list for the virtio interfaces of a running domain, or NULL if it has none. */
-char *compute_domain_net_mtus(const char *xml, struct atl_arena *arena);
-/* Returns the element of the interface with this name ("net0"), or NULL. */
-const char *compute_domain_net(const char *xml, const char *name, struct atl_arena *arena);
-/* These two take such an element. The second returns the MTU that the guest is told, or 0. */
-const char *compute_net_with_link(const char *element, bool is_up, struct atl_arena *arena);
-uint64_t compute_net_guest_mtu(const char *element);
-/* Converts the interfaces of a domain from an earlier release, which libvirt would attach and limit itself.
- */
-const char *compute_domain_without_bridges(const char *xml, struct atl_arena *arena);
 
 /* The name libvirt gives a drive in its statistics ("sda"); size: 8 bytes. */
 void compute_disk_target(const Atoll__Qemu__V1__Config *config, enum compute_bus bus, uint32_t index,
@@ -287,7 +249,7 @@ void compute_xml_usb_address(const Atoll__Qemu__V1__Config *config, const char *
 /* True if USB devices sit on an EHCI, or with usb3=1 on NEC's xHCI. */
 bool compute_has_old_usb(const Atoll__Qemu__V1__Config *config);
 /* True if a running domain has the controller for that device. */
-bool compute_domain_takes_usb(const char *xml, const Atoll__Qemu__V1__Config *config,
+bool compute_domain_takes_usb(const struct atl_xml *domain, const Atoll__Qemu__V1__Config *config,
                               const Atoll__Qemu__V1__Usb *usb);
 /* In domxml_args.c. */
 bool compute_has_args(const struct compute_guest *guest);

@@ -442,21 +442,20 @@ void compute_disk_xml(const struct compute_guest *guest, const struct compute_dr
     disk_xml(guest, &shown, boot, xml);
 }
 
-const char *compute_domain_retune(const char *xml, const struct compute_guest *guest)
+void compute_domain_retune(struct atl_xml *domain, const struct compute_guest *guest)
 {
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(guest->config, guest->arena, &count);
     for (const struct compute_drive *item = drives; item < drives + count; item++) {
         const struct compute_volume *volume = find_volume(guest, item->name);
-        const char *cache = compute_domain_driver_value(xml, item->name, "cache", guest->arena);
+        const char *cache = compute_domain_driver_value(domain, item->name, "cache");
         if (volume == NULL || cache == NULL)
             continue;
-        xml = compute_domain_set_driver_value(xml, item->name, "io",
-                                              disk_io(guest, item->drive, volume, cache), guest->arena);
-        xml = compute_domain_set_driver_value(xml, item->name, "detect_zeroes",
-                                              disk_zeroes(guest, item->drive, volume), guest->arena);
+        compute_domain_set_driver_value(domain, item->name, "io", disk_io(guest, item->drive, volume, cache),
+                                        guest->arena);
+        compute_domain_set_driver_value(domain, item->name, "detect_zeroes",
+                                        disk_zeroes(guest, item->drive, volume), guest->arena);
     }
-    return xml;
 }
 
 /* --- controllers and all disks ----------------------------------------------------------------------------

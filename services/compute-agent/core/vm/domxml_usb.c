@@ -18,12 +18,12 @@ bool compute_has_old_usb(const Atoll__Qemu__V1__Config *config)
            (release != 0 && release < ATL_QEMU_RELEASE(7, 1));
 }
 
-bool compute_domain_takes_usb(const char *xml, const Atoll__Qemu__V1__Config *config,
+bool compute_domain_takes_usb(const struct atl_xml *domain, const Atoll__Qemu__V1__Config *config,
                               const Atoll__Qemu__V1__Usb *usb)
 {
-    if (!compute_has_old_usb(config))
-        return strstr(xml, "model='qemu-xhci'") != NULL;
-    return strstr(xml, usb->usb3 ? "model='nec-xhci'" : "model='ich9-ehci1'") != NULL;
+    const char *old_model = usb->usb3 ? "nec-xhci" : "ich9-ehci1";
+    return atl_xml_find_by(domain, "controller", "model",
+                           compute_has_old_usb(config) ? old_model : "qemu-xhci") != NULL;
 }
 
 void compute_xml_usb_address(const Atoll__Qemu__V1__Config *config, const char *name, struct compute_xml *xml)

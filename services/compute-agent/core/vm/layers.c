@@ -4,60 +4,50 @@
 #include <string.h>
 
 #include "core/vm/xml.h"
-#include "pure/base/text.h"
 
-/* Returns a copy of the next disk element and advances *rest, or returns NULL. */
-static const char *next_disk(const char **rest, struct atl_arena *arena)
+static const char *target_of(const struct atl_xml *disk)
 {
-    const char *disk = strstr(*rest, "<disk type='");
-    const char *end = disk != NULL ? strstr(disk, "</disk>") : NULL;
-    if (end == NULL)
-        return NULL;
-    *rest = end;
-    return atl_arena_strndup(arena, disk, (size_t)(end - disk));
+    return atl_xml_attribute(atl_xml_child(disk, "target"), "dev");
 }
 
-static const char *target_of(const char *disk, struct atl_arena *arena)
+bool compute_domain_has_qcow2(const struct atl_xml *domain)
 {
-    static const char opening[] = "<target dev='";
-    const char *at = strstr(disk, opening);
-    at = at != NULL ? at + strlen(opening) : "";
-    return atl_arena_strndup(arena, at, strcspn(at, "'"));
+    return atl_xml_find_by(domain, NULL, "type", "qcow2") != NULL;
 }
 
-bool compute_domain_has_qcow2(const char *xml)
+static bool names_layer(const struct atl_xml *disk)
 {
-    return strstr(xml, " type='qcow2'") != NULL;
-}
-
-bool compute_domain_has_layers(const char *xml)
-{
-    static const char block[] = "<disk type='block'";
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    for (const char *disk = NULL; (disk = next_disk(&xml, &arena)) != NULL;)
-        if (compute_domain_has_qcow2(disk) &&
-            (atl_text_begins(disk, block) || strstr(disk, "@layer-") != NULL))
+    ATL_XML_EACH (source, disk, "source")
+        if (strstr(atl_xml_attribute(source, "file"), "@layer-") != NULL ||
+            strstr(atl_xml_attribute(source, "name"), "@layer-") != NULL)
             return true;
     return false;
 }
 
-const char *compute_domain_target_of(const char *xml, const char *path, struct atl_arena *arena)
+bool compute_domain_has_layers(const struct atl_xml *domain)
 {
-    const char *value = atl_arena_format(arena, "='%s'", path);
-    for (const char *disk = NULL; (disk = next_disk(&xml, arena)) != NULL;)
-        if (strstr(disk, value) != NULL)
-            return target_of(disk, arena);
+    ATL_XML_EACH (disk, domain, "disk")
+        if (compute_domain_has_qcow2(disk) && (atl_xml_has(disk, "type", "block") || names_layer(disk)))
+            return true;
+    return false;
+}
+
+const char *compute_domain_target_of(const struct atl_xml *domain, const char *path)
+{
+    ATL_XML_EACH (disk, domain, "disk")
+        if (compute_domain_names_path(disk, path))
+            return target_of(disk);
     return NULL;
 }
 
-const char *compute_layer_xml(const char *xml, const char *target, const struct compute_volume *layer,
-                              struct atl_arena *arena)
+const char *compute_layer_xml(const struct atl_xml *domain, const char *target,
+                              const struct compute_volume *layer, struct atl_arena *arena)
 {
     COMPUTE_XML_AT_EXIT struct compute_xml out = {0};
     compute_xml_begin(&out, "domainsnapshot");
     compute_xml_begin(&out, "disks");
-    for (const char *disk = NULL; (disk = next_disk(&xml, arena)) != NULL;) {
-        const char *name = target_of(disk, arena);
+    ATL_XML_EACH (disk, domain, "disk") {
+        const char *name = target_of(disk);
         const bool is_chosen = strcmp(name, target) == 0;
         compute_xml_begin(&out, "disk");
         compute_xml_attr(&out, "name", name);

@@ -15,12 +15,15 @@ static void add_number(struct atl_buf *out, size_t value)
         atl_buf_char(out, (char)(value >> (8 * i)));
 }
 
-const char *compute_memory_domain(const char *xml, struct atl_arena *arena)
+const char *compute_memory_domain(struct atl_xml *domain, struct atl_arena *arena)
 {
-    static const char last[] = "<qemu:arg value='defer'/>";
-    const char *begin = strstr(xml, "<qemu:arg value='-incoming'/>");
-    const char *end = begin != NULL ? strstr(begin, last) : NULL;
-    return end != NULL ? atl_arena_format(arena, "%.*s%s", (int)(begin - xml), xml, end + strlen(last)) : xml;
+    struct atl_xml *option =
+        atl_xml_find_by(atl_xml_child(domain, "commandline"), "arg", "value", "-incoming");
+    if (option != NULL && atl_xml_has(option->sibling, "value", "defer")) {
+        atl_xml_remove(option->sibling);
+        atl_xml_remove(option);
+    }
+    return atl_xml_write(domain, arena);
 }
 
 void compute_memory_header(const char *xml, struct atl_buf *out)

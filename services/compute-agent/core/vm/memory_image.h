@@ -7,12 +7,13 @@
 
 #include "pure/base/arena.h"
 #include "pure/base/buf.h"
+#include "pure/formats/xml.h"
 
 constexpr int COMPUTE_MEMORY_XML_AT = 92;
 constexpr int COMPUTE_MEMORY_HEADER_MAX = 1 << 20;
 
 /* Returns the domain without the arguments that an incoming migration has left in it. */
-const char *compute_memory_domain(const char *xml, struct atl_arena *arena);
+const char *compute_memory_domain(struct atl_xml *domain, struct atl_arena *arena);
 void compute_memory_header(const char *xml, struct atl_buf *out);
 
 /* The size of a volume for this much memory. Pages that the guest changes during the save are sent again. */

@@ -83,11 +83,10 @@ const char *compute_processor_option(const Atoll__Qemu__V1__Processor *guest, st
 const char *compute_processor_add_to_domain(const char *xml, const Atoll__Qemu__V1__Processor *guest,
                                             struct atl_arena *arena)
 {
-    const char *end = strstr(xml, "</domain>");
-    atl_assert(end != NULL);
+    atl_assert(atl_text_ends(xml, "</domain>"));
     const ProtobufCBinaryData bytes = atl_pack(&guest->base, arena);
-    return atl_arena_format(arena, "%.*s" COMMENT_BEGIN "%s -->\n", (int)(end - xml), xml,
-                            atl_base64_encode((const char *)bytes.data, bytes.len, arena));
+    return atl_arena_format(arena, "%.*s" COMMENT_BEGIN "%s -->\n", (int)(strlen(xml) - strlen("</domain>")),
+                            xml, atl_base64_encode((const char *)bytes.data, bytes.len, arena));
 }
 
 const Atoll__Qemu__V1__Processor *compute_processor_from_domain(const char *xml, struct atl_arena *arena)

@@ -292,7 +292,7 @@ const char *compute_unplugging(const struct compute_file *file)
     return names;
 }
 
-const char *compute_released(const char *names, const char *domain, struct atl_arena *arena)
+const char *compute_released(const char *names, const struct atl_xml *domain, struct atl_arena *arena)
 {
     const char *released = "";
     for (const char *name = NULL; (name = next_name(&names, arena)) != NULL;)
@@ -304,7 +304,7 @@ const char *compute_released(const char *names, const char *domain, struct atl_a
 /* The running guest lacks the device, even if the configuration has it: the guest released it late. */
 static bool is_missing(const struct update *update, const char *name)
 {
-    const char *domain = update->change->domain;
+    const struct atl_xml *domain = update->change->domain;
     return domain != NULL && can_hotplug(update->main, name) && !compute_domain_has(domain, name);
 }
 
@@ -354,10 +354,10 @@ static bool keeps_other_parts(const struct update *update, const char *name, str
 /* The tablet needs a USB controller, which cannot be plugged in. */
 static bool hot_tablet(const struct update *update, enum compute_hot_kind *ret_kind)
 {
-    const char *domain = update->change->domain;
+    const struct atl_xml *domain = update->change->domain;
     *ret_kind = COMPUTE_HOT_TABLET;
     return compute_hotplug_has(update->main, "usb") &&
-           (domain == NULL || strstr(domain, "<controller type='usb' index='0' model='none'") == NULL);
+           !atl_xml_has(compute_domain_controller(domain, "usb", 0), "model", "none");
 }
 
 /* Decides whether and how a drive change can be applied to the running guest. */
@@ -409,7 +409,7 @@ static bool hot_net(const struct update *update, const char *name, const Atoll__
 static bool hot_usb(const struct update *update, const char *name, const Atoll__Qemu__V1__Usb *now,
                     enum compute_hot_kind *ret_kind)
 {
-    const char *domain = update->change->domain;
+    const struct atl_xml *domain = update->change->domain;
     bool present = !is_missing(update, name) && find_usb(update->main, name) != NULL;
     bool has_controller =
         domain == NULL || now == NULL || compute_domain_takes_usb(domain, update->main, now);
@@ -540,13 +540,13 @@ static bool shrinks_vcpus(const struct compute_file *file)
 }
 
 /* These two return the amount that the domain has left, or 0 if it has released nothing. */
-static uint64_t shrunk_memory_mib(const struct compute_file *file, const char *domain)
+static uint64_t shrunk_memory_mib(const struct compute_file *file, const struct atl_xml *domain)
 {
     uint64_t mib = compute_domain_memory_mib(domain);
     return shrinks_memory(file) && mib < compute_memory_mib(file->main->config) ? mib : 0;
 }
 
-static uint64_t shrunk_vcpus(const struct compute_file *file, const char *domain)
+static uint64_t shrunk_vcpus(const struct compute_file *file, const struct atl_xml *domain)
 {
     uint64_t count = compute_domain_vcpus(domain);
     return shrinks_vcpus(file) && count < compute_vcpus_now(file->main->config) ? count : 0;
@@ -557,7 +557,7 @@ bool compute_is_shrinking(const struct compute_file *file)
     return shrinks_memory(file) || shrinks_vcpus(file);
 }
 
-bool compute_has_shrunk(const struct compute_file *file, const char *domain)
+bool compute_has_shrunk(const struct compute_file *file, const struct atl_xml *domain)
 {
     return shrunk_memory_mib(file, domain) > 0 || shrunk_vcpus(file, domain) > 0;
 }

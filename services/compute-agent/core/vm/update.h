@@ -6,6 +6,7 @@
 #define COMPUTE_CORE_VM_UPDATE_H
 
 #include "core/vm/config.h"
+#include "pure/formats/xml.h"
 
 struct compute_change {
     uint32_t vmid;
@@ -14,7 +15,7 @@ struct compute_change {
     const char *revert;                 /* names whose pending change is dropped, or NULL */
     const char *lock;                   /* the lock to set, or NULL */
     const char *cold;                   /* settings that must not be hotplugged, or NULL */
-    const char *domain; /* the running domain before the change, as libvirt prints it; NULL: unknown */
+    const struct atl_xml *domain;       /* the running domain before the change; NULL: unknown */
     bool running;
     bool regenerate; /* rewrite the cloud-init drive, even without a change */
     bool force;      /* volumes of removed disks are freed instead of kept as unused */
@@ -71,12 +72,12 @@ bool compute_pending_any(const struct compute_file *file);
 /* The devices that a running guest was asked to release and that are still configured: "net1,virtio2". */
 const char *compute_unplugging(const struct compute_file *file);
 /* Returns the devices in `names` that the running domain no longer has. */
-const char *compute_released(const char *names, const char *domain, struct atl_arena *arena);
+const char *compute_released(const char *names, const struct atl_xml *domain, struct atl_arena *arena);
 
 /* Is a decrease of the processors or the memory pending, which the running guest may still follow? */
 bool compute_is_shrinking(const struct compute_file *file);
 /* Has the running domain given up processors or memory of such a decrease? */
-bool compute_has_shrunk(const struct compute_file *file, const char *domain);
+bool compute_has_shrunk(const struct compute_file *file, const struct atl_xml *domain);
 
 /* Records a detached volume in the next free unused[n] slot, unless it is already listed. */
 void compute_unused_add(Atoll__Qemu__V1__Config *config, const char *volid, struct atl_arena *arena);

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "pure/base/number.h"
 #include "pure/formats/utf8.h"
 
 void compute_xml_done(struct compute_xml *xml)
@@ -83,6 +84,8 @@ void compute_xml_begin(struct compute_xml *xml, const char *name)
     atl_buf_char(&xml->out, '<');
     atl_buf_text(&xml->out, name);
     xml->open[xml->depth++] = name;
+    if (xml->parent != NULL)
+        xml->parent = atl_xml_add(xml->parent, name, xml->arena);
     xml->in_tag = true;
     xml->has_text = false;
 }
@@ -91,6 +94,8 @@ void compute_xml_end(struct compute_xml *xml)
 {
     atl_assert(xml->depth > 0);
     const char *name = xml->open[--xml->depth];
+    if (xml->parent != NULL)
+        xml->parent = xml->parent->parent;
     if (xml->in_tag) {
         atl_buf_text(&xml->out, "/>");
         xml->in_tag = false;
@@ -113,6 +118,8 @@ void compute_xml_attr(struct compute_xml *xml, const char *name, const char *val
     atl_assert(xml->in_tag);
     if (value == NULL)
         return;
+    if (xml->parent != NULL)
+        atl_xml_set(xml->parent, name, value, xml->arena);
     atl_buf_char(&xml->out, ' ');
     atl_buf_text(&xml->out, name);
     atl_buf_text(&xml->out, "='");
@@ -122,12 +129,9 @@ void compute_xml_attr(struct compute_xml *xml, const char *name, const char *val
 
 void compute_xml_attr_uint(struct compute_xml *xml, const char *name, uint64_t value)
 {
-    atl_assert(xml->in_tag);
-    atl_buf_char(&xml->out, ' ');
-    atl_buf_text(&xml->out, name);
-    atl_buf_text(&xml->out, "='");
-    atl_buf_uint(&xml->out, value);
-    atl_buf_char(&xml->out, '\'');
+    char text[ATL_NUMBER_MAX];
+    (void)atl_uint_to_text(value, text);
+    compute_xml_attr(xml, name, text);
 }
 
 void compute_xml_text(struct compute_xml *xml, const char *text)

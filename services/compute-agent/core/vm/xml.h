@@ -3,6 +3,7 @@
 #define COMPUTE_CORE_VM_XML_H
 
 #include "pure/base/buf.h"
+#include "pure/formats/xml.h"
 
 constexpr int COMPUTE_XML_DEPTH = 48; /* each of up to 32 layers of a disk lies inside the one above */
 
@@ -15,6 +16,8 @@ struct compute_xml {
     unsigned int depth;
     bool in_tag; /* the start tag still takes attributes */
     bool has_text;
+    struct atl_xml *parent;  /* if it is set, elements and their attributes are also added to this tree */
+    struct atl_arena *arena; /* of that tree */
 };
 
 #define COMPUTE_XML_AT_EXIT ATL_CLEANUP(compute_xml_done)

@@ -191,7 +191,7 @@ enum atl_code compute_host_find_usb_of(const Atoll__Qemu__V1__Usb *usb,
 }
 
 /* A VM keeps its device when a second one of the same kind appears. */
-static bool is_still_plugged(const char *domain, const char *name, struct atl_arena *arena)
+static bool is_still_plugged(const struct atl_xml *domain, const char *name, struct atl_arena *arena)
 {
     for (const char **device = compute_host_list(COMPUTE_USB_DEVICES, arena); *device != NULL; device++)
         if (compute_domain_has_usb(domain, name, read_usb_address(*device, arena)))
@@ -201,7 +201,8 @@ static bool is_still_plugged(const char *domain, const char *name, struct atl_ar
 
 const struct compute_usb_arrival *compute_host_list_usb_arrivals(const Atoll__Qemu__V1__Config *config,
                                                                  const struct compute_catalog *mappings,
-                                                                 const char *node, const char *domain)
+                                                                 const char *node,
+                                                                 const struct atl_xml *domain)
 {
     struct compute_usb_arrival *list =
         atl_arena_array(mappings->arena, struct compute_usb_arrival, config->n_usb + 1);

@@ -3,6 +3,7 @@
 #define COMPUTE_VM_HARDWARE_HOST_H
 
 #include "core/hardware/catalog.h"
+#include "pure/formats/xml.h"
 
 #define COMPUTE_PCI_DEVICES "/sys/bus/pci/devices"
 #define COMPUTE_USB_DEVICES "/sys/bus/usb/devices"
@@ -44,7 +45,8 @@ struct compute_usb_arrival {
 /* Lists the USB devices of a VM that the node has, but that its running domain lacks. */
 const struct compute_usb_arrival *compute_host_list_usb_arrivals(const Atoll__Qemu__V1__Config *config,
                                                                  const struct compute_catalog *mappings,
-                                                                 const char *node, const char *domain);
+                                                                 const char *node,
+                                                                 const struct atl_xml *domain);
 /* Returns a hash that changes when a USB device comes, goes or gets another number. */
 uint64_t compute_host_hash_usb(void);
 /*

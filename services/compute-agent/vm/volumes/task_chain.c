@@ -10,6 +10,7 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "io/xml_read.h"
 #include "pure/base/foreign.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
@@ -21,24 +22,25 @@ constexpr int HEAD_BYTES = 4096;
 constexpr int END_TRIES = 100;
 
 /* Reads the XML of the running domain. *ret_xml is "" for a stopped guest. */
-static enum atl_code read_domain(struct compute_vm_task *worker, const char **ret_xml, struct atl_error *err)
+static enum atl_code read_domain(struct compute_vm_task *worker, struct atl_xml **ret_domain,
+                                 struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *xml = NULL;
     enum atl_code code = ATL_OK;
     if (worker->driver->volumes != NULL && compute_vm_is_active(worker))
         code = worker->driver->volumes->live_domain(worker->hypervisor, worker->spec->vmid, &xml, err);
-    *ret_xml = atl_arena_strdup(&worker->arena, xml ?: "");
-    return code;
+    return code == ATL_OK && xml != NULL ? atl_xml_read(xml, strlen(xml), &worker->arena, ret_domain, err)
+                                         : code;
 }
 
 bool compute_vm_has_layers(struct compute_vm_task *worker)
 {
-    const char *xml = NULL;
-    return read_domain(worker, &xml, NULL) == ATL_OK && compute_domain_has_qcow2(xml);
+    struct atl_xml *domain = NULL;
+    return read_domain(worker, &domain, NULL) == ATL_OK && compute_domain_has_qcow2(domain);
 }
 
 struct open_chain {
-    const char *xml;
+    struct atl_xml *domain;
     const char *target; /* of the disk; NULL: QEMU does not have the volume, or it has no layers */
     const Atoll__Storage__V1__VolumeInfo *info;
 };
@@ -51,8 +53,8 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
                                 struct atl_error *err)
 {
     struct atl_error cause = {0};
-    ATL_TRY(read_domain(worker, &chain->xml, err));
-    if (!compute_domain_has_qcow2(chain->xml))
+    ATL_TRY(read_domain(worker, &chain->domain, err));
+    if (!compute_domain_has_qcow2(chain->domain))
         return ATL_OK;
 
     enum atl_code code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid,
@@ -65,14 +67,14 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
     ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid,
                                       &chain->info, err));
     if (chain->info->n_layers > 0)
-        chain->target = compute_domain_target_of(chain->xml, chain->info->layers[0]->path, &worker->arena);
+        chain->target = compute_domain_target_of(chain->domain, chain->info->layers[0]->path);
     return ATL_OK;
 }
 
 static bool uses_layer(struct compute_vm_task *worker, const struct open_chain *chain, size_t at)
 {
     atl_assert(chain->info != NULL);
-    return compute_domain_target_of(chain->xml, chain->info->layers[at]->path, &worker->arena) != NULL;
+    return compute_domain_target_of(chain->domain, chain->info->layers[at]->path) != NULL;
 }
 
 /* --- new layers --- */
@@ -126,7 +128,7 @@ enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char
                                          .shared = chain.info->shared};
     if (layer.shared && !layer.block)
         compute_vm_give_to_qemu(worker, layer.path);
-    const char *xml = compute_layer_xml(chain.xml, chain.target, &layer, &worker->arena);
+    const char *xml = compute_layer_xml(chain.domain, chain.target, &layer, &worker->arena);
     return worker->driver->volumes->add_layer(worker->hypervisor, worker->spec->vmid, xml, err);
 }
 
@@ -202,7 +204,7 @@ static enum atl_code end_job(struct compute_vm_task *worker, struct open_chain *
         ATL_E_ABSENT)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the merge does not end");
 
-    ATL_TRY(read_domain(worker, &chain->xml, err));
+    ATL_TRY(read_domain(worker, &chain->domain, err));
     if (!uses_layer(worker, chain, 0))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the guest has stopped during the merge");
     return ATL_OK;

@@ -19,6 +19,7 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/thread.h"
+#include "io/xml_read.h"
 #include "task/wait.h"
 #include "vm/processor.h"
 #include "vm/qmp.h"
@@ -131,11 +132,11 @@ static enum atl_code open_volume(struct compute_vm_task *worker, const char *vol
 }
 
 /* Returns the XML for the header of the memory, with the processor that a restore must provide. */
-static enum atl_code describe_saved_guest(struct compute_vm_task *worker, const char *xml,
+static enum atl_code describe_saved_guest(struct compute_vm_task *worker, struct atl_xml *running,
                                           const char **ret_xml, struct atl_error *err)
 {
     const struct compute_processor_domain domain = compute_processor_domain_of(worker);
-    const char *plain = compute_memory_domain(xml, &worker->arena);
+    const char *plain = compute_memory_domain(running, &worker->arena);
     Atoll__Qemu__V1__Processor *cpu = NULL;
     if (compute_processor_is_readable(worker->driver, worker->file.main->config))
         ATL_TRY(compute_processor_read(&domain, &cpu, err));
@@ -149,7 +150,7 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     auto request = pb_storage_alloc_request();
     uint64_t memory_bytes = compute_memory_mib(worker->file.main->config) << 20;
     ATL_BUF_AT_EXIT struct atl_buf header = {0};
-    ATL_FREE_AT_EXIT char *xml = NULL;
+    struct atl_xml *domain = NULL;
     ATL_CLOSE_AT_EXIT int fd = -1;
     const char *volid = NULL;
     const char *path = NULL;
@@ -161,8 +162,8 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     request.name = atl_arena_format(&worker->arena, "vm-%" PRIu32 "-state-%s", request.vmid, label);
     pb_storage_alloc_request_set_purpose(&request, "images");
     pb_storage_alloc_request_set_format(&request, "raw");
-    ATL_TRY(worker->driver->domain(worker->hypervisor, request.vmid, &xml, err));
-    ATL_TRY(describe_saved_guest(worker, xml, &plain, err));
+    ATL_TRY(compute_vm_read_domain(worker, &domain, err));
+    ATL_TRY(describe_saved_guest(worker, domain, &plain, err));
     ATL_TRY(compute_vm_alloc_volume(worker, &request, memory_bytes, &volid, err));
     ATL_TRY(open_volume(worker, volid, O_WRONLY, &fd, &path, err));
     ATL_TRY(compute_vm_write_note(worker, "saving", "1", err));
@@ -173,7 +174,7 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
 
     atl_task_log(worker->task, "saving the memory to '%s'", volid);
     settings->state->vmstate = atl_arena_strdup(&worker->arena, volid);
-    settings->state->running_nets_host_mtu = compute_domain_net_mtus(xml, &worker->arena);
+    settings->state->running_nets_host_mtu = compute_domain_net_mtus(domain, &worker->arena);
     settings->vmstate_digest = atl_arena_alloc(&worker->arena, ATL_DIGEST_SIZE);
     atl_digest(plain, strlen(plain), settings->vmstate_digest);
     return write_stream(worker, fd, err);
@@ -230,20 +231,22 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const st
                         saved->state->vmstate);
 
     atl_task_log(worker->task, "restoring the memory from '%s'", saved->state->vmstate);
-    /* A linked clone loses its base when it migrates. */
-    const char *here = compute_domain_move_firmware(compute_move_xml_without_bases(xml, &worker->arena),
-                                                    machine->ovmf_code, &worker->arena);
-    here = compute_move_xml_set_run_dir(here, machine->run_dir, &worker->arena);
+    struct atl_xml *here = NULL;
+    ATL_TRY(atl_xml_read(xml, strlen(xml), &worker->arena, &here, err));
+    compute_move_drop_bases(here); /* a linked clone loses its base when it migrates */
+    compute_domain_move_firmware(here, machine->ovmf_code);
+    compute_move_set_run_dir(here, machine->run_dir, &worker->arena);
+    compute_domain_drop_bridges(here, &worker->arena);
 
     /* A chain may have another highest layer now, and a LUN another number. */
     for (size_t i = 0; i < machine->volume_count; i++) {
         const struct compute_volume *volume = &machine->volumes[i];
         const bool is_lun = volume->network != NULL && strcmp(volume->network->protocol, "iscsi") == 0;
         if (is_lun || strcmp(volume->format, "qcow2") == 0)
-            here = compute_domain_set_source(here, volume, &worker->arena);
+            compute_domain_set_source(here, volume, &worker->arena);
     }
-    ATL_TRY(worker->driver->volumes->restore(worker->hypervisor, path,
-                                             compute_domain_without_bridges(here, &worker->arena), err));
+    ATL_TRY(
+        worker->driver->volumes->restore(worker->hypervisor, path, atl_xml_write(here, &worker->arena), err));
 
     const enum atl_code code = check_saved_processor(worker, xml, err);
     if (code != ATL_OK) /* the guest is still paused; report the first failure */

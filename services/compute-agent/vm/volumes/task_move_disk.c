@@ -116,7 +116,7 @@ static enum atl_code settle_move(struct compute_op *op, struct atl_error *err)
     struct compute_vm_task *worker = op->worker;
     const char *volid = compute_vm_read_note(worker, "pivot");
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    ATL_FREE_AT_EXIT char *xml = NULL;
+    struct atl_xml *domain = NULL;
     ATL_TRY(compute_vm_cancel_mirrors(worker, err));
     if (volid[0] == '\0' || atl_volid_named(worker->guest.file.bytes, worker->guest.file.size, volid))
         return ATL_OK;
@@ -126,9 +126,9 @@ static enum atl_code settle_move(struct compute_op *op, struct atl_error *err)
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
 
-    code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
+    code = compute_vm_read_domain(worker, &domain, err);
     if (code == ATL_OK)
-        return compute_domain_names_volume(xml, volid, info->path) ? commit_move(op, volid, err) : ATL_OK;
+        return compute_domain_names_volume(domain, volid, info->path) ? commit_move(op, volid, err) : ATL_OK;
     if (code != ATL_E_ABSENT)
         return code;
 

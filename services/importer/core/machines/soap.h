@@ -2,8 +2,8 @@
 #ifndef IMPORTER_CORE_MACHINES_SOAP_H
 #define IMPORTER_CORE_MACHINES_SOAP_H
 
-#include "import/format/xml.h"
 #include "pure/base/error.h"
+#include "pure/formats/xml.h"
 
 struct importer_soap_call {
     const char *method;

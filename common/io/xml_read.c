@@ -1,5 +1,5 @@
 /* Parses XML with libxml2; see xml_read.h. */
-#include "import/xml_read.h"
+#include "io/xml_read.h"
 
 #include <libxml/parser.h>
 #include <string.h>
@@ -25,21 +25,41 @@ static const char *join_texts(const xmlNode *node, struct atl_arena *arena)
     return text.length > 0 ? atl_arena_strdup(arena, text.data) : "";
 }
 
+static const char *prefix_of(const xmlNs *space, struct atl_arena *arena)
+{
+    return space != NULL ? atl_arena_copy_text(arena, (const char *)space->prefix) : NULL;
+}
+
+static struct atl_xml_attribute *copy_attributes(const xmlNode *node, struct atl_arena *arena)
+{
+    struct atl_xml_attribute *first = NULL;
+    struct atl_xml_attribute **link = &first;
+    for (const xmlAttr *given = node->properties; given != NULL; given = given->next, link = &(*link)->next) {
+        *link = atl_arena_new(arena, struct atl_xml_attribute);
+        **link = (struct atl_xml_attribute){.prefix = prefix_of(given->ns, arena),
+                                            .name = local_name(given->name, arena),
+                                            .value = join_texts(given->children, arena)};
+    }
+    for (const xmlNs *space = node->nsDef; space != NULL; space = space->next, link = &(*link)->next) {
+        *link = atl_arena_new(arena, struct atl_xml_attribute);
+        (*link)->name = space->prefix != NULL
+                            ? atl_arena_format(arena, "xmlns:%s", (const char *)space->prefix)
+                            : "xmlns";
+        (*link)->value = atl_arena_copy_text(arena, (const char *)space->href) ?: "";
+    }
+    return first;
+}
+
 /* libxml2 limits the depth to 256. */
-static struct atl_xml *copy_element(const xmlNode *node, const struct atl_xml *parent,
-                                    struct atl_arena *arena)
+static struct atl_xml *copy_element(const xmlNode *node, struct atl_xml *parent, struct atl_arena *arena)
 {
     struct atl_xml *element = atl_arena_new(arena, struct atl_xml);
+    element->prefix = prefix_of(node->ns, arena);
     element->name = local_name(node->name, arena);
     element->text = join_texts(node->children, arena);
+    element->attributes = copy_attributes(node, arena);
     element->parent = parent;
-    for (const xmlAttr *given = node->properties; given != NULL; given = given->next) {
-        struct atl_xml_attribute *attribute = atl_arena_new(arena, struct atl_xml_attribute);
-        *attribute = (struct atl_xml_attribute){local_name(given->name, arena),
-                                                join_texts(given->children, arena), element->attributes};
-        element->attributes = attribute;
-    }
-    const struct atl_xml **link = &element->child;
+    struct atl_xml **link = &element->child;
     for (const xmlNode *child = node->children; child != NULL; child = child->next) {
         if (child->type != XML_ELEMENT_NODE)
             continue;
@@ -74,8 +94,8 @@ static void on_error(void *context, const xmlError *error)
                        error->line + op->skipped_lines, (int)strcspn(text, "\n"), text);
 }
 
-enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *arena,
-                           const struct atl_xml **ret_top, struct atl_error *err)
+enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *arena, struct atl_xml **ret_top,
+                           struct atl_error *err)
 {
     struct parse_op op = {0};
     if (size > ATL_XML_MAX_BYTES)
@@ -104,4 +124,10 @@ enum atl_code atl_xml_read(const void *bytes, size_t size, struct atl_arena *are
     if (top != NULL)
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, NULL, "%s", op.error.code != ATL_OK ? op.error.text : "invalid XML");
+}
+
+struct atl_xml *atl_xml_of(const char *text, struct atl_arena *arena)
+{
+    struct atl_xml *top = NULL;
+    return text != NULL && atl_xml_read(text, strlen(text), arena, &top, NULL) == ATL_OK ? top : NULL;
 }
