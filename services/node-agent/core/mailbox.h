@@ -1,5 +1,4 @@
-/* Reads a mailbox in the format mbox, and the subject and the text of its mails. Results live in the arena.
- */
+/* Reads a mailbox in the format mbox. Results live in the arena. notify/mime.h decodes a mail. */
 #ifndef NODE_CORE_MAILBOX_H
 #define NODE_CORE_MAILBOX_H
 
@@ -28,9 +27,5 @@ size_t node_find_new_mails(const struct node_mailbox *mailbox, const struct atl_
 
 /* True for a notification that has come back, and for a mail server's report about one. */
 bool node_is_own_mail(const char *text);
-/* These two return UTF-8. */
-char *node_read_mail_subject(const char *text, struct atl_arena *arena);
-/* Returns the first part that is plain text, or "". */
-char *node_read_mail_text(const char *text, struct atl_arena *arena);
 
 #endif

@@ -9,6 +9,7 @@
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/mailbox.h"
 #include "io/fs.h"
+#include "notify/mime.h"
 #include "notify/notify.h"
 #include "pure/base/text.h"
 
@@ -56,9 +57,10 @@ static enum atl_code queue_mails(struct atl_oneshot *call, const struct node_mai
     size_t count = 0;
     for (const struct node_letter *mail = mailbox->items + first; mail < mailbox->items + mailbox->count;
          mail++)
-        if (!node_is_own_mail(mail->text) && ++count <= NEW_MAILS_MAX)
-            ATL_TRY(queue_mail(call, mail->mark, node_read_mail_subject(mail->text, call->arena),
-                               node_read_mail_text(mail->text, call->arena), err));
+        if (!node_is_own_mail(mail->text) && ++count <= NEW_MAILS_MAX) {
+            const struct node_decoded_mail decoded = node_decode_mail(mail->text, call->arena);
+            ATL_TRY(queue_mail(call, mail->mark, decoded.subject, decoded.text, err));
+        }
     if (count <= NEW_MAILS_MAX)
         return ATL_OK;
     return queue_mail(call, atl_arena_format(call->arena, "%s and others", mailbox->items[first].mark),

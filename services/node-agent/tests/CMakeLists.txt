@@ -1,6 +1,6 @@
 atl_fuzzer(fuzz_host_texts fuzz_host_texts.c LIBS node_agent_core)
 atl_fuzzer(fuzz_host_acme fuzz_host_acme.c LIBS node_agent_core)
-atl_fuzzer(fuzz_host_mailbox fuzz_host_mailbox.c LIBS node_agent_core)
+atl_fuzzer(fuzz_host_mailbox fuzz_host_mailbox.c LIBS node_agent_core node_agent_mime)
 atl_fuzzer(fuzz_host_notify fuzz_host_notify.c LIBS node_agent_core)
 atl_unit_test(test_host_warnings test_host_warnings.c LIBS node_agent_core)
 atl_unit_test(test_host_delivery test_host_delivery.c LIBS node_agent_core)

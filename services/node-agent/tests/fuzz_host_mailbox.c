@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/mailbox.h"
+#include "notify/mime.h"
 #include "pure/formats/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -12,10 +13,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct node_mailbox mailbox = node_read_mailbox((const char *)data, size, &arena);
     struct atl_list known = {0};
     for (size_t i = 0; i < mailbox.count; i++) {
-        const char *subject = node_read_mail_subject(mailbox.items[i].text, &arena);
-        const char *text = node_read_mail_text(mailbox.items[i].text, &arena);
-        atl_assert(atl_utf8_valid(subject, strlen(subject)) && strchr(subject, '\n') == NULL);
-        atl_assert(atl_utf8_valid(text, strlen(text)));
+        const struct node_decoded_mail mail = node_decode_mail(mailbox.items[i].text, &arena);
+        atl_assert(atl_utf8_valid(mail.subject, strlen(mail.subject)) && strchr(mail.subject, '\n') == NULL);
+        atl_assert(atl_utf8_valid(mail.text, strlen(mail.text)));
         atl_list_add(&known, mailbox.items[i].mark, &arena);
     }
     atl_assert(node_find_new_mails(&mailbox, &known) == mailbox.count);
