@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "apply/client.h"
+#include "apply/host/diff.h"
 #include "apply/host/files.h"
 #include "atoll/network/v1/network.msg.h"
 #include "atoll/network/v1/root.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "core/addresses/users.h"
-#include "core/host/diff.h"
 #include "core/zones/address.h"
 #include "host/host.h"
 #include "pure/base/text.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "atoll/network/v1/root.atl.h"
-#include "core/host/diff.h"
 #include "core/host/edit.h"
 #include "core/host/transition.h"
 #include "core/host/trial.h"
@@ -47,7 +46,6 @@ static void check_change(const struct sdn_host_config *before, const char *text,
     atl_assert(count_commands(&after->file) <= count_commands(&before->file));
     atl_assert(after->file.source_count == before->file.source_count);
     (void)sdn_host_check(&before->file, &after->file, &state->links, arena);
-    (void)sdn_host_diff("interfaces", before->text, text, arena);
     for (enum sdn_engine engine = SDN_ENGINE_NONE; engine <= SDN_ENGINE_IFUPDOWN2; engine++) {
         struct sdn_transition plan = {.before = before, .after = after, .state = state, .engine = engine};
         struct sdn_transition back = {.before = after, .after = before, .state = state, .engine = engine};

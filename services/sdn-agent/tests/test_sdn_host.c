@@ -1,8 +1,8 @@
 /* Changes of the host's network: recorded edits with their steps, and the verdict on a change. */
 #include "atl_test.h"
 
+#include "apply/host/diff.h"
 #include "atoll/network/v1/root.atl.h"
-#include "core/host/diff.h"
 #include "core/host/edit.h"
 #include "core/host/ifupdown2.h"
 #include "core/host/transition.h"

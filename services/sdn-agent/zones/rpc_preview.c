@@ -1,8 +1,8 @@
 /* The dry run: compiles the applied and the pending configuration for this node, and compares them. */
 #include <string.h>
 
+#include "apply/host/diff.h"
 #include "atoll/sdn/v1/sdn.msg.h"
-#include "core/host/diff.h"
 #include "core/zones/frr.h"
 #include "zones/state.h"
 

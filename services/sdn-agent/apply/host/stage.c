@@ -1,10 +1,10 @@
 /* The verbs that stage changes of the interfaces file, and show them; see host.h. */
 #include <string.h>
 
+#include "apply/host/diff.h"
 #include "apply/host/files.h"
 #include "apply/host/host.h"
 #include "atoll/network/v1/network.msg.h"
-#include "core/host/diff.h"
 #include "core/host/edit.h"
 #include "core/host/uplink.h"
 #include "io/fs.h"

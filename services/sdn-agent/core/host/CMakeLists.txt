@@ -1,1 +1,1 @@
-target_sources(sdn_agent_core PRIVATE check.c diff.c document.c edit.c ifupdown2.c ovs_options.c topology.c transition.c trial.c uplink.c)
+target_sources(sdn_agent_core PRIVATE check.c document.c edit.c ifupdown2.c ovs_options.c topology.c transition.c trial.c uplink.c)
