@@ -10,6 +10,7 @@ target_include_directories(node_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
 file(GLOB sources CONFIGURE_DEPENDS *.c program/*.c system/*.c certificate/*.c notify/*.c health/*.c upgrade/*.c
   proof/*.c)
+list(FILTER sources EXCLUDE REGEX "/mime\\.c$")
 # jansson, which cjose uses, shares two names with json-c. Our calls must reach json-c, so it comes first.
 atl_service(node-agent ${sources}
   LIBS PkgConfig::NODE_JSON node_agent_core atl_http_client atl_client atl_unit_bus atl_proto
@@ -22,3 +23,9 @@ add_dependencies(atoll-node-agent atoll-acme-responder)
 install(TARGETS atoll-acme-responder RUNTIME DESTINATION libexec/atoll)
 
 add_subdirectory(tests)
+
+pkg_check_modules(GMIME REQUIRED gmime-3.0) # only the headers; see notify/mime.c
+atl_library(node_agent_mime notify/mime.c LIBS atl_os)
+target_include_directories(node_agent_mime PUBLIC .)
+target_include_directories(node_agent_mime SYSTEM PRIVATE ${GMIME_INCLUDE_DIRS})
+target_link_libraries(atoll-node-agent PRIVATE node_agent_mime)

@@ -89,9 +89,9 @@ class Notifications(unittest.TestCase):
         self.rest.put(f"{TOP}/matchers/default-matcher", delete="disable", target="mail-to-root")
         attached = write_mail("ZFS " + "풀 오류 " * 20 + "tank", "Grüße", cte="base64")
         attached.add_attachment(b"\0\1", "application", "octet-stream")
-        forward(write_mail("SMART error", "Gerät /dev/sda", charset="latin-1", cte="quoted-printable"), attached,
+        forward(write_mail("SMART error", "Диск /dev/sda", charset="koi8-r", cte="quoted-printable"), attached,
                 write_mail("our own", domain="atoll.invalid"))
-        self.assertEqual(self.titles("root", 2), ["SMART error|Gerät /dev/sda", f"{attached['Subject']}|Grüße"])
+        self.assertEqual(self.titles("root", 2), ["SMART error|Диск /dev/sda", f"{attached['Subject']}|Grüße"])
 
         box.remove(0)
         read = box[1]

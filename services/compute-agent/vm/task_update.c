@@ -620,8 +620,10 @@ enum atl_code compute_vm_preview_config(struct atl_task *task, struct atl_error 
     ATL_TRY(compute_vm_lock_for_change(&worker, err));
     ATL_TRY(worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err));
     struct compute_change change = requested_change(worker.spec, state);
+    struct atl_xml *domain = NULL;
     if (change.running)
-        ATL_TRY(compute_vm_read_domain(&worker, &change.domain, err));
+        ATL_TRY(compute_vm_read_domain(&worker, &domain, err));
+    change.domain = domain;
     ATL_TRY(update_file(&worker, &change, &plan, err));
     const struct compute_preview_loss loss = {
         .deletion = {.volumes = plan.freed, .volume_count = plan.freed_count}, .runs = change.running};

@@ -1,6 +1,8 @@
 /* Saves the tree, runs the missing migrations, and raises the number of the format. */
 #include "cluster/format.h"
 
+#include <stdlib.h>
+
 #include "atoll/cluster/v1/work.atl.h"
 #include "atoll/cluster/v1/work.msg.h"
 #include "cluster/internal.h"

@@ -254,7 +254,7 @@ static void handle_nodes(struct config_service *config, struct atl_request *requ
             row->ring1_addr = atl_arena_strdup(arena, node->links[1]);
         reply.entry[reply.n_entry++] = row;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static Atoll__Cluster__V1__GetTotemReply *build_totem(const struct config_corosync *conf,
@@ -279,7 +279,7 @@ static void handle_totem(struct config_service *config, struct atl_request *requ
     struct config_corosync conf = {.count = 0};
     if (config_cluster_conf(config->cluster, arena, &conf, NULL) != ATL_OK)
         conf = (struct config_corosync){.count = 0}; /* standalone: an empty answer */
-    atl_request_reply(request, &build_totem(&conf, arena)->base);
+    (void)atl_request_reply(request, &build_totem(&conf, arena)->base);
 }
 
 static void handle_api_version(struct config_service *, struct atl_request *request,
@@ -287,7 +287,7 @@ static void handle_api_version(struct config_service *, struct atl_request *requ
 {
     auto reply = pb_cluster_get_api_version_reply();
     pb_cluster_get_api_version_reply_set_version(&reply, API_VERSION);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static char *digest_of(const struct config_file *file, struct atl_arena *arena)

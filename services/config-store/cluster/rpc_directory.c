@@ -22,7 +22,7 @@ static void answer_announce(struct atl_request *request, bool unchanged)
 {
     auto reply = pb_store_announce_reply();
     pb_store_announce_reply_set_unchanged(&reply, unchanged);
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void on_written(const struct config_store_result *result, void *user)

@@ -6,7 +6,7 @@
 static void on_sent(const struct atl_reply *reply, void *user)
 {
     if (reply->code == ATL_OK)
-        atl_request_reply(user, reply->output);
+        (void)atl_request_reply(user, reply->output);
     else
         atl_request_fail(user, &reply->error, reply->errors);
 }

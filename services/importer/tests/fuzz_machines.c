@@ -29,10 +29,11 @@ static void read_names(const char *text, struct atl_arena *arena)
 
 static void read_answer(const uint8_t *data, size_t size, struct atl_arena *arena)
 {
-    struct atl_xml *xml = NULL;
+    struct atl_xml *top = NULL;
+    const struct atl_xml *xml = NULL;
     struct importer_soap_objects objects = {0};
-    if (atl_xml_read(data, size, arena, &xml, NULL) != ATL_OK ||
-        importer_soap_answer(xml, arena, &xml, NULL) != ATL_OK)
+    if (atl_xml_read(data, size, arena, &top, NULL) != ATL_OK ||
+        importer_soap_answer(top, arena, &xml, NULL) != ATL_OK)
         return;
     (void)importer_soap_add_objects(&objects, xml, arena);
     (void)importer_soap_datastore_name(&objects, "a", arena);

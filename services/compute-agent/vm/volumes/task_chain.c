@@ -71,7 +71,7 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
     return ATL_OK;
 }
 
-static bool uses_layer(struct compute_vm_task *worker, const struct open_chain *chain, size_t at)
+static bool uses_layer(const struct open_chain *chain, size_t at)
 {
     atl_assert(chain->info != NULL);
     return compute_domain_target_of(chain->domain, chain->info->layers[at]->path) != NULL;
@@ -112,7 +112,7 @@ enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char
         return ATL_OK;
 
     const size_t count = chain.info->n_layers;
-    if (count < 2 || !uses_layer(worker, &chain, count - 2) || uses_layer(worker, &chain, count - 1))
+    if (count < 2 || !uses_layer(&chain, count - 2) || uses_layer(&chain, count - 1))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "QEMU has other layers of '%s' than the storage; restart the VM", volid);
 
@@ -173,8 +173,8 @@ static enum atl_code commit_layer(struct compute_vm_task *worker, struct open_ch
                                   struct atl_error *err)
 {
     atl_assert(chain->info != NULL);
-    const bool is_top = at + 1 == chain->info->n_layers || !uses_layer(worker, chain, at + 1);
-    if (!uses_layer(worker, chain, at) || (is_top && at + 1 != chain->info->n_layers))
+    const bool is_top = at + 1 == chain->info->n_layers || !uses_layer(chain, at + 1);
+    if (!uses_layer(chain, at) || (is_top && at + 1 != chain->info->n_layers))
         return atl_fail(err, ATL_E_STATE, NULL, "QEMU has other layers than the storage; restart the VM");
 
     const char *const written[] = {chain->info->layers[at - 1]->path, chain->info->layers[at]->path,
@@ -205,7 +205,7 @@ static enum atl_code end_job(struct compute_vm_task *worker, struct open_chain *
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the merge does not end");
 
     ATL_TRY(read_domain(worker, &chain->domain, err));
-    if (!uses_layer(worker, chain, 0))
+    if (!uses_layer(chain, 0))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the guest has stopped during the merge");
     return ATL_OK;
 }
@@ -235,7 +235,7 @@ static enum atl_code settle_layer(struct compute_vm_task *worker, struct open_ch
                                   struct atl_error *err)
 {
     ATL_TRY(end_job(worker, chain, err));
-    if (uses_layer(worker, chain, at) || at + 1 != chain->info->n_layers)
+    if (uses_layer(chain, at) || at + 1 != chain->info->n_layers)
         return ATL_OK;
     return mark_merged(worker, chain->info->layers[at]->path, err);
 }
@@ -263,7 +263,7 @@ enum atl_code compute_vm_merge_layer(struct compute_vm_task *worker, const char 
     code = settle_layer(worker, &chain, at, err);
     if (code == ATL_OK)
         code = compute_vm_thaw(worker, err);
-    if (code != ATL_OK || !uses_layer(worker, &chain, at))
+    if (code != ATL_OK || !uses_layer(&chain, at))
         return code;
     return atl_fail(err, ATL_E_IO, NULL, "cannot merge the snapshot: %s",
                     cause.code != ATL_OK ? cause.text : "QEMU's job has failed");

@@ -211,7 +211,7 @@ static void on_recorded(const struct config_store_result *result, void *user)
     if (result->code != ATL_OK)
         refuse_admission(admission, &result->error);
     else
-        atl_request_reply(admission->request, &admission->reply.base);
+        (void)atl_request_reply(admission->request, &admission->reply.base);
 }
 
 /* Stores the joining record. learners.c then promotes the learner or removes it. */
@@ -254,7 +254,7 @@ static void answer_busy(struct admission *admission, const char *why)
 {
     auto reply = pb_cluster_add_node_reply();
     reply.busy = atl_arena_strdup(admission->arena, why);
-    atl_request_reply(admission->request, &reply.base);
+    (void)atl_request_reply(admission->request, &reply.base);
 }
 
 /*

@@ -167,7 +167,7 @@ static void on_admitted(const struct config_store_result *result, void *user)
     for (size_t i = config_tree_seek(tree, ATL_DIRECTORY_PREFIX);
          (file = next_file(tree, i)) != NULL && reply.n_record < ATL_DIRECTORY_NODES; i++)
         reply.record[reply.n_record++] = record_text(file, admit_op->arena);
-    atl_request_reply(admit_op->request, &reply.base);
+    (void)atl_request_reply(admit_op->request, &reply.base);
 }
 
 static void store_associate(struct admit_op *admit_op)
@@ -233,7 +233,7 @@ void config_handle_list_associates(struct config_service *config, struct atl_req
         row->role = record->n_key > 0 ? record->key[0]->service : NULL;
         reply.entry[reply.n_entry++] = row;
     }
-    atl_request_reply(request, &reply.base);
+    (void)atl_request_reply(request, &reply.base);
 }
 
 static void on_removed(const struct config_store_result *result, void *user)

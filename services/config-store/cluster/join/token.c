@@ -101,7 +101,7 @@ static void on_token_stored(const struct config_store_result *result, void *user
     if (result->code != ATL_OK)
         atl_request_fail(create_op->request, &result->error, NULL);
     else
-        atl_request_reply(create_op->request, replies[create_op->options.kind]);
+        (void)atl_request_reply(create_op->request, replies[create_op->options.kind]);
 }
 
 /* "ID.SECRET" */

@@ -226,7 +226,7 @@ static void on_status(const struct atl_etcd_answer *answer, void *user)
     if (answer->code != ATL_OK && strcmp(show_op->reply.state, "member") == 0)
         pb_cluster_get_qdevice_reply_set_state(&show_op->reply,
                                                "unreachable"); /* configured, but not answering */
-    atl_request_reply(show_op->request, &show_op->reply.base);
+    (void)atl_request_reply(show_op->request, &show_op->reply.base);
     atl_grpc_free(&channel);
 }
 
@@ -262,7 +262,7 @@ void config_handle_get_qdevice(struct config_service *config, struct atl_request
     else if (now != NULL && is_expected(config->cluster, arena))
         pb_cluster_get_qdevice_reply_set_state(&show_op->reply, "expected");
     if (host == NULL) {
-        atl_request_reply(request, &show_op->reply.base);
+        (void)atl_request_reply(request, &show_op->reply.base);
         return;
     }
     show_op->reply.host = host;
@@ -271,7 +271,7 @@ void config_handle_get_qdevice(struct config_service *config, struct atl_request
     Etcd__StatusRequest status = ETCD__STATUS_REQUEST__INIT;
     if (config_local_etcd_channel(&config->cluster->node_files, endpoint.data, config->loop,
                                   &show_op->channel, NULL) != ATL_OK)
-        atl_request_reply(request, &show_op->reply.base);
+        (void)atl_request_reply(request, &show_op->reply.base);
     else
         (void)atl_etcd_call(show_op->channel, ATL_ETCD_STATUS, &status.base, PROBE_TIMEOUT, on_status,
                             show_op);

@@ -17,9 +17,8 @@ static enum atl_code run_diff(const char *path, const char *before, const char *
                               struct atl_arena *arena, char **ret_output, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int old = memfd_create("before", MFD_CLOEXEC);
-    if (old < 0)
+    if (old < 0 || !atl_write_all(old, before, strlen(before)))
         return atl_fail(err, ATL_E_IO, NULL, "%s", strerror(errno));
-    ATL_TRY(atl_write_all(old, before, strlen(before), err));
     const struct atl_tool diff = {.argv = ATL_ARGS("diff", "--unified", "--text", "--label", path, "--label",
                                                    atl_arena_format(arena, "%s.new", path), "/proc/self/fd/3",
                                                    "-"),
