@@ -86,10 +86,9 @@ static const char *clean_cell(const struct box *box, const char *text)
     char *cell = atl_arena_strdup(box->arena, text);
     for (size_t length = strlen(cell); length > 0 && cell[length - 1] == '\n'; length--)
         cell[length - 1] = '\0';
-    for (char *at = cell; *at != '\0'; at++)
-        if (((unsigned char)*at < ' ' && *at != '\n') || *at == 0x7f)
-            *at = ' ';
-    return cell;
+    ATL_BUF_AT_EXIT struct atl_buf harmless = {0};
+    cli_add_harmless(&harmless, cell, "\n");
+    return atl_arena_strndup(box->arena, harmless.data, harmless.length);
 }
 
 static const char *format_cell(const struct box *box, char unit, json_object *value)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/ceph/v1/cluster.atl.h"
+#include "core/units.h"
 #include "pure/formats/json_read.h"
 
 #define MIB 1048576.0
@@ -15,8 +16,7 @@ static void add_line(struct atl_buf *out, const char *lead, const char *text)
     if (text == NULL || text[0] == '\0')
         return;
     atl_buf_text(out, lead);
-    for (; *text != '\0'; text++)
-        atl_buf_char(out, (unsigned char)*text < ' ' ? '?' : *text);
+    cli_add_harmless(out, text, "");
     atl_buf_char(out, '\n');
 }
 

@@ -428,10 +428,7 @@ static bool add_difference(const char *name, json_object *value, struct atl_buf 
     if (strchr(text, '\n') == NULL)
         return false;
     atl_buf_printf(out, "%s:\n", name);
-    for (; *text != '\0'; text++)
-        atl_buf_char(out, ((unsigned char)*text < 0x20 && *text != '\n' && *text != '\t') || *text == 0x7f
-                              ? '?'
-                              : *text);
+    cli_add_harmless(out, text, "\n\t");
     return true;
 }
 
@@ -542,9 +539,9 @@ static void print_object(json_object *object, const struct atl_message *message,
 /* Prints a text answer with its line breaks. */
 static void print_text(const char *text, struct atl_buf *out)
 {
-    for (; *text != '\0'; text++)
-        if (*text != '\r')
-            atl_buf_char(out, (unsigned char)*text < 0x20 && *text != '\n' ? ' ' : *text);
+    ATL_FREE_AT_EXIT char *copy = atl_strdup(text);
+    for (char *rest = copy, *part; (part = strsep(&rest, "\r")) != NULL;)
+        cli_add_harmless(out, part, "\n");
     if (out->length == 0 || out->data[out->length - 1] != '\n')
         atl_buf_char(out, '\n');
 }

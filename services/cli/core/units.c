@@ -6,6 +6,8 @@
 #include "core/view.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
+#include "pure/formats/letters.h"
+#include "pure/formats/utf8.h"
 
 const struct atl_field *cli_answer_field(const struct atl_message *message, const char *name)
 {
@@ -141,6 +143,22 @@ static void scalar_text(const struct cli_table_options *options, const struct at
         atl_buf_text(out, json_object_get_string(value));
 }
 
+void cli_add_harmless(struct atl_buf *out, const char *text, const char *kept)
+{
+    constexpr int32_t LEFT_TO_RIGHT = 0x200e;
+    constexpr int32_t RIGHT_TO_LEFT = 0x200f;
+    (void)atl_buf_reserve(out, strlen(text));
+    for (size_t size = 1; *text != '\0'; text += size) {
+        int32_t code = (unsigned char)*text;
+        size = code < 0x80 ? 1 : atl_utf8_read(text, strnlen(text, 4), &code) ?: 1;
+        const bool is_plain = (code >= ' ' && code < 0x7f) || strchr(kept, *text) != NULL;
+        if (!is_plain && (atl_letter_is_control(code) || code == LEFT_TO_RIGHT || code == RIGHT_TO_LEFT))
+            atl_buf_char(out, ' ');
+        else
+            atl_buf_add(out, text, size);
+    }
+}
+
 void cli_value_text(const struct cli_table_options *options, const struct atl_field *field,
                     json_object *value, struct atl_buf *out)
 {
@@ -151,9 +169,16 @@ void cli_value_text(const struct cli_table_options *options, const struct atl_fi
         list_text(options, field, value, out);
     else
         scalar_text(options, field, value, out);
-    for (size_t i = from; i < out->length; i++)
-        if ((unsigned char)out->data[i] < 0x20 || out->data[i] == 0x7f)
-            out->data[i] = ' '; /* a guest's name must not send escapes to the terminal */
+    for (size_t i = from; i < out->length; i++) {
+        if ((unsigned char)out->data[i] >= ' ' && (unsigned char)out->data[i] < 0x7f)
+            continue;
+        for (size_t k = i; k < out->length; k++)
+            out->data[k] = out->data[k] ?: ' ';
+        ATL_FREE_AT_EXIT char *rest = atl_strndup(out->data + i, out->length - i);
+        out->length = i;
+        cli_add_harmless(out, rest, "");
+        break;
+    }
 }
 
 bool cli_value_is_number(const struct atl_field *field, json_object *value)

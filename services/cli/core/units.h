@@ -12,6 +12,12 @@
  */
 const struct atl_field *cli_answer_field(const struct atl_message *message, const char *name);
 
+/*
+ * Appends a text with spaces in place of its control characters and direction marks, so that a user's text
+ * cannot steer the terminal. The characters in `kept` stay.
+ */
+void cli_add_harmless(struct atl_buf *out, const char *text, const char *kept);
+
 /* Appends a value on one line, without control characters. field may be NULL. */
 void cli_value_text(const struct cli_table_options *options, const struct atl_field *field,
                     json_object *value, struct atl_buf *out);

@@ -12,6 +12,7 @@
 #include "core/suggest.h"
 #include "core/units.h"
 #include "pure/base/array.h"
+#include "pure/base/number.h"
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
 
@@ -472,16 +473,25 @@ static json_object *select_rows(const struct cli_args *args, json_object *list, 
 
 /* --- CSV, as in RFC 4180 but with LF line ends --- */
 
-static void add_csv_cell(const char *text, bool is_first, struct atl_buf *out)
+/* A spreadsheet runs a cell as a formula if it begins with one of these characters, also after blanks. */
+static bool is_formula(const char *text)
 {
-    const bool is_quoted = strpbrk(text, ",\"\r\n") != NULL;
+    text += strspn(text, " \t\n");
+    return text[0] != '\0' && strchr("=+-@", text[0]) != NULL && !atl_double_from_text(text, &(double){0});
+}
+
+static void add_csv_cell(const char *given, bool is_first, struct atl_buf *out)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    cli_add_harmless(&text, given, "\n\t");
+    const char *at = text.length > 0 ? text.data : "";
+    const bool is_quoted = strpbrk(at, ",\"\n") != NULL;
     atl_buf_text(out, is_first ? "" : ",");
     atl_buf_text(out, is_quoted ? "\"" : "");
-    for (; *text != '\0'; text++) {
-        const bool is_control =
-            ((unsigned char)*text < 0x20 && *text != '\n' && *text != '\t') || *text == 0x7f;
-        atl_buf_text(out, *text == '"' ? "\"" : "");
-        atl_buf_char(out, is_control ? ' ' : *text);
+    atl_buf_text(out, is_formula(at) ? "'" : "");
+    for (; *at != '\0'; at++) {
+        atl_buf_text(out, *at == '"' ? "\"" : "");
+        atl_buf_char(out, *at);
     }
     atl_buf_text(out, is_quoted ? "\"" : "");
 }

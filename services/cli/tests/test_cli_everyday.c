@@ -189,6 +189,21 @@ static void help_fits_a_terminal_and_its_examples_are_commands(void **state)
     }
 }
 
+static void a_users_text_stays_text_in_a_table_and_in_a_spreadsheet(void **state)
+{
+    static const char json[] =
+        "[{'vmid':100,'name':'=HYPERLINK(1)','tags':'a\\u009bb\\u202ec\\u00fc','mem':-1}]";
+    struct fixture *f = *state;
+    ATL_BUF_AT_EXIT struct atl_buf csv = {0};
+    ATL_BUF_AT_EXIT struct atl_buf table = {0};
+    assert_atl_ok(read_line(f, "list --columns name,tags,mem -o csv"), &f->err);
+    cli_view_text(&f->args, json, NULL, (struct cli_table_options){.width = 80}, &csv);
+    assert_string_equal(csv.data, "name,tags,mem\n'=HYPERLINK(1),a b c\u00fc,-1\n");
+    f->args.output = CLI_OUTPUT_TABLE;
+    cli_view_text(&f->args, json, NULL, (struct cli_table_options){.width = 80}, &table);
+    assert_non_null(strstr(table.data, "=HYPERLINK(1)  a b c\u00fc"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +212,7 @@ int main(void)
         cmocka_unit_test(a_deletion_of_several_or_by_tag_needs_yes),
         cmocka_unit_test(a_list_has_the_chosen_rows_and_columns),
         cmocka_unit_test(help_fits_a_terminal_and_its_examples_are_commands),
+        cmocka_unit_test(a_users_text_stays_text_in_a_table_and_in_a_spreadsheet),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
