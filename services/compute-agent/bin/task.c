@@ -97,6 +97,15 @@ static void preview_entry(struct atl_preview *preview, const Atoll__Bin__V1__Rec
                                                           .size_bytes = record->volume[i]->used_bytes});
 }
 
+/* Returns whether an entry is gone or being removed, for example because it has expired during this task. */
+static bool is_going(struct atl_bus *bus, const char *id)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_bin_entry entry = {0};
+    const enum atl_code code = atl_bin_get_wait(bus, id, &arena, &entry, NULL);
+    return code == ATL_E_ABSENT || (code == ATL_OK && atl_bin_state_of(entry.record) == ATL_BIN_REMOVING);
+}
+
 static enum atl_code mark_entry(struct atl_task *task, struct atl_bus *bus, struct atl_bin_entry *entry,
                                 const char *obstacle, struct atl_error *err)
 {
@@ -109,9 +118,10 @@ static enum atl_code mark_entry(struct atl_task *task, struct atl_bus *bus, stru
         return ATL_OK;
     }
     atl_bin_set_state(entry->record, ATL_BIN_REMOVING);
-    ATL_TRY(atl_bin_write_wait(bus, entry, err));
-    atl_task_log(task, "removing entry %s", entry->record->id);
-    return ATL_OK;
+    const enum atl_code code = atl_bin_write_wait(bus, entry, err);
+    if (code == ATL_OK)
+        atl_task_log(task, "removing entry %s", entry->record->id);
+    return code == ATL_E_CONFLICT && is_going(bus, entry->record->id) ? ATL_OK : code;
 }
 
 /* A template waits for its linked clones, which may come later in the list. */
