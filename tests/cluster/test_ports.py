@@ -3,6 +3,7 @@
 need the kernel's VLANs."""
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -242,6 +243,16 @@ class Ports(unittest.TestCase):
         wait_for("the repair", 10, lambda: self.link("veth210i0").get("master") == "lanv12" and
                  self.link("veth208i0")["qdisc"] == "tbf" and "table arp" in self.sh("nft list tables"))
         self.assertTrue(self.reaches(one, two))
+
+    def test_a_deleted_guest_leaves_neither_its_port_nor_files(self) -> None:
+        self.container(211, "bridge=lan")
+        self.container(212, "bridge=lan", start=0)
+        self.doCleanups()
+        self.container(213, "bridge=lan", start=0)
+        self.rest.wait(self.rest.delete("/cluster/bin", all=1))
+        wait_for("the removal", 30, lambda: not re.search("veth21[12]i0", self.sh("nft list ruleset")))
+        self.assertIn("veth213i0", self.sh("nft list set arp atoll_ports guests"))
+        self.assertEqual(self.sh(f"find {self.testbed.node(1).run_dir} -name '*211' -o -name '*211[.i]*'"), "")
 
     def test_each_vlan_needs_its_permission(self) -> None:
         guest = self.container(211, "bridge=lan,tag=10", start=0)

@@ -131,8 +131,10 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
         ATL_TRY(compute_ct_stop_guest(&worker, worker.doc.now->config->hookscript, err));
     bool is_kept = false;
     ATL_TRY(delete_into_bin(&worker, &is_kept, err));
-    if (is_kept)
+    if (is_kept) {
+        compute_ct_remove_lock(&worker.host, worker.vmid);
         return ATL_OK;
+    }
     if (worker.spec->remove != NULL && worker.spec->remove->purge)
         ATL_TRY(compute_ha_remove(task, &compute_ct_kind, worker.vmid, err));
     /* This lock prevents a start, but allows another attempt to destroy the container. */
@@ -149,7 +151,9 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     worker.driver->clean(&worker.host, worker.vmid);
     const char *former = compute_bin_describe_former(&worker.guest, worker.spec->purge_jobs);
     compute_guest_leave_jobs(task, worker.vmid, worker.spec->purge_jobs);
-    return compute_guest_retire(&worker.guest, worker.spec->purge_jobs, former, err);
+    ATL_TRY(compute_guest_retire(&worker.guest, worker.spec->purge_jobs, former, err));
+    compute_ct_remove_lock(&worker.host, worker.vmid);
+    return ATL_OK;
 }
 
 enum atl_code compute_ct_preview_destroy(struct atl_task *task, struct atl_error *err)

@@ -50,6 +50,9 @@ enum atl_code compute_ct_lock(const struct compute_ct_host *host, uint32_t vmid,
 /* The same, but other holders of a shared lock do not have to wait. */
 enum atl_code compute_ct_lock_shared(const struct compute_ct_host *host, uint32_t vmid, int *ret_fd,
                                      struct atl_error *err);
+/* Removes the lock file of a deleted container. The caller holds the lock, and does nothing more with the
+ * container. */
+void compute_ct_remove_lock(const struct compute_ct_host *host, uint32_t vmid);
 
 /* RUN/lxc/ID in the arena. */
 char *compute_ct_folder(const struct compute_ct_host *host, uint32_t vmid, struct atl_arena *arena);

@@ -14,11 +14,16 @@
 constexpr int LOCK_WAIT_MS = 10000;
 constexpr int LOCK_TRY_MS = 20;
 
+static char *lock_path(const struct compute_ct_host *host, uint32_t vmid)
+{
+    return atl_format("%s/lock-%" PRIu32, host->run_dir, vmid);
+}
+
 static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid, enum atl_lock_mode mode,
                                bool (*stopped)(void *), void *user, int *ret_fd, struct atl_error *err)
 {
-    char path[320];
-    (void)snprintf(path, sizeof path, "%s/lock-%" PRIu32, host->run_dir, vmid);
+    ATL_FREE_AT_EXIT char *path = lock_path(host, vmid);
+    struct stat status;
     if (mkdir(host->run_dir, 0711) != 0 && errno != EEXIST)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", host->run_dir, strerror(errno));
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -33,8 +38,18 @@ static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid
                             vmid);
         }
     }
+    if (fstat(fd, &status) == 0 && status.st_nlink == 0) { /* its holder has deleted the container */
+        (void)close(fd);
+        return lock_file(host, vmid, mode, stopped, user, ret_fd, err);
+    }
     *ret_fd = fd;
     return ATL_OK;
+}
+
+void compute_ct_remove_lock(const struct compute_ct_host *host, uint32_t vmid)
+{
+    ATL_FREE_AT_EXIT char *path = lock_path(host, vmid);
+    (void)unlink(path); /* a remaining file is harmless */
 }
 
 enum atl_code compute_ct_lock(const struct compute_ct_host *host, uint32_t vmid, bool (*stopped)(void *),

@@ -40,6 +40,7 @@ struct sdn_port_keeper {
     size_t op_count;
     struct atl_timer *wake;
     atl_ns opened_at;
+    atl_ns swept_at; /* when the sets were last searched for deleted guests */
 };
 
 /* --- records.c --- */

@@ -6,6 +6,8 @@
 #include "io/log.h"
 #include "ports/keeper.h"
 #include "pure/base/fnv.h"
+#include "pure/base/map.h"
+#include "pure/base/text.h"
 #include "zones/zones.h"
 
 static const struct sdn_port *find_port(const struct sdn_port_keeper *keeper, const char *name)
@@ -116,6 +118,47 @@ static enum atl_code cover_ports(struct sdn_port_keeper *keeper, const struct sd
     return sdn_base_rule_commit(keeper, &commands, err);
 }
 
+struct guest_ids {
+    struct atl_map files; /* by their names, such as "100.conf" */
+    struct atl_arena arena;
+};
+
+static void note_guest(const char *path, const struct atl_file *, void *user)
+{
+    struct guest_ids *ids = user;
+    atl_map_put(&ids->files, atl_path_name(path), ids, &ids->arena);
+}
+
+/*
+ * Takes the ports of deleted guests out of the sets. A guest of another node keeps its name, because the name
+ * must be there before a migration creates the link.
+ */
+static enum atl_code forget_deleted(struct sdn_port_keeper *keeper, const struct sdn_ports *configured,
+                                    const struct sdn_links *links, struct atl_error *err)
+{
+    constexpr atl_ns SWEEP_PERIOD = 10 * ATL_SECOND;
+    ATL_BUF_AT_EXIT struct atl_buf commands = {0};
+    struct guest_ids ids = {0};
+    const atl_ns now = atl_loop_now(keeper->sdn->loop);
+    if (keeper->rules.sets[SDN_SET_GUESTS].count <= configured->count || keeper->op_count > 0 ||
+        now < keeper->swept_at + SWEEP_PERIOD || !atl_tree_cache_ready(keeper->sdn->tree_cache))
+        return ATL_OK;
+    keeper->swept_at = now;
+    atl_tree_cache_each(keeper->sdn->tree_cache, "nodes/", note_guest, &ids);
+    for (size_t i = keeper->rules.sets[SDN_SET_GUESTS].count; i-- > 0;) {
+        const char *name = atl_arena_strdup(&ids.arena, keeper->rules.sets[SDN_SET_GUESTS].names[i]);
+        const char *id = name + strcspn(name, "0123456789");
+        if (atl_map_get(&ids.files, atl_arena_format(&ids.arena, "%.*s.conf", (int)strcspn(id, "i"), id)) !=
+                NULL ||
+            sdn_links_find(links, name) != NULL || sdn_port_records_find(keeper, name) != NULL)
+            continue;
+        sdn_port_rules_put(&keeper->rules, SDN_SET_ADMITTED, name, false, &commands);
+        sdn_port_rules_put(&keeper->rules, SDN_SET_GUESTS, name, false, &commands);
+    }
+    atl_arena_done(&ids.arena);
+    return sdn_base_rule_commit(keeper, &commands, err);
+}
+
 /* Returns true if all ports were correct. */
 static bool repair_plugged(struct sdn_port_keeper *keeper, const struct sdn_links *links,
                            struct atl_arena *arena)
@@ -166,6 +209,7 @@ static enum atl_code repair_all(struct sdn_port_keeper *keeper, const struct sdn
     ATL_TRY(sdn_base_rule_refresh(keeper, err));
     unplug_vanished(keeper, links);
     ATL_TRY(cover_ports(keeper, configured, links, err));
+    ATL_TRY(forget_deleted(keeper, configured, links, err));
     ATL_TRY(sdn_separation_update(keeper, NULL, err));
     if (uses_filters(keeper))
         ATL_TRY(sdn_linux_read_vlans(keeper->sdn->host, links, err));
