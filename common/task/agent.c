@@ -28,7 +28,7 @@ constexpr int RUNNING_DEFAULT = 8;
 constexpr int QUEUE_DEFAULT = 256;
 constexpr int LANES_MAX = 12;
 constexpr int FULL_QUEUES_MAX = 4;
-#define KEPT_FOR (7 * 24 * 3600) /* seconds */
+constexpr int KEPT_FOR = 7 * 24 * 3600; /* seconds */
 constexpr atl_ns RECHECK_DELAY = 50 * ATL_MS;
 
 struct lane {
@@ -779,8 +779,7 @@ bool atl_task_newest(const struct atl_tasks *tasks, const char *type, const char
 
 void atl_tasks_close(struct atl_tasks **pointer)
 {
-    struct atl_tasks *tasks = *pointer;
-    *pointer = NULL;
+    struct atl_tasks *tasks = ATL_STEAL(*pointer);
     if (tasks == NULL)
         return;
     tasks->closing = true;

@@ -145,14 +145,15 @@ class BackupStorages(NodeCase):
         self.add_server("silent", port=18008, disable=1)
         self.addCleanup(rest.delete, "/storage/silent", force=1)
         rest.put("/storage/silent", disable=0)
-        self.assertFalse(rest.get(self.env.path("storage", "silent", "status"))["active"])
         command = self.env.node.enter(*atoll_command(self.env.node.run_dir, "storage", "volume", "list", "silent"))
         waiting = [subprocess.Popen(command, stderr=subprocess.DEVNULL) for _ in range(6)]
         for process in waiting:
             self.addCleanup(process.kill)
-        wait_for("the connections", 20, lambda: self.env.run("ss", "-Htn", "dport = 18008").stdout.count("ESTAB") >= 4)
-        self.assertIn("silent", [row["storage"] for row in rest.get(self.env.path("storage"))])
-        self.assertEqual([process.poll() for process in waiting], [None] * 6)
+        wait_for("a connection", 20, lambda: "ESTAB" in self.env.run("ss", "-Htn", "dport = 18008").stdout)
+        self.assertIn("local", [row["storage"] for row in rest.get(self.env.path("storage")) if row["active"]])
+        self.assertNotIn(0, [process.wait(60) for process in waiting])
+        self.assertFalse(rest.get(self.env.path("storage", "silent", "status"))["active"])
+        self.assertNotEqual(subprocess.run(command, stderr=subprocess.DEVNULL, timeout=5).returncode, 0)  # it is known now
 
 
 if __name__ == "__main__":

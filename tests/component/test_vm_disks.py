@@ -187,13 +187,13 @@ class Disks(unittest.TestCase):
 
     def test_a_live_move_to_qcow2_unmaps_zeros_only_where_that_is_safe(self) -> None:
         def zeroes() -> list[str]:
-            return re.findall(r"Detect zeroes: +(\w+)", self.rest.post(self.url(257, "monitor"), command="info block"))
+            return re.findall(r"Detect zeroes: +(\w+)", self.rest.post(self.url(259, "monitor"), command="info block"))
 
-        self.create(257, virtio0=SMALL + ",format=raw,discard=on", freeze=1, start=1)
-        self.addCleanup(self.power, 257, "stop")
+        self.create(259, virtio0=SMALL + ",format=raw,discard=on", freeze=1, start=1)
+        self.addCleanup(self.power, 259, "stop")
         self.assertEqual(zeroes(), ["unmap"])
-        self.rest.wait(self.rest.post(self.url(257, "move_disk"), disk="virtio0", storage="local", format="qcow2"))
-        is_old = self.rest.post(self.url(257, "monitor"), command="info version").startswith("7.")
+        self.rest.wait(self.rest.post(self.url(259, "move_disk"), disk="virtio0", storage="local", format="qcow2"))
+        is_old = self.rest.post(self.url(259, "monitor"), command="info version").startswith("7.")
         self.assertEqual(zeroes(), ["on" if is_old else "unmap"])
 
     def test_a_live_move_does_not_fill_a_thin_pool(self) -> None:

@@ -3,9 +3,9 @@ atl_unit_test(test_compute_domxml test_domxml.c LIBS compute_core atl_proto LABE
 atl_unit_test(test_compute_cloudinit test_cloudinit.c LIBS compute_core atl_proto crypt LABEL scenario)
 foreach(name config update guest guest_states sample migrate ha_list cleanup addresses interfaces spice balloon efi_keys
   qemu_versions)
-  atl_unit_test(test_compute_${name} test_${name}.c LIBS compute_core atl_proto)
+  atl_unit_test(test_compute_${name} test_${name}.c LIBS compute_core atl_os atl_proto)
 endforeach()
-atl_fuzzer(fuzz_console_client fuzz_console_client.c LIBS compute_core)
+atl_fuzzer(fuzz_console_client fuzz_console_client.c LIBS compute_core atl_os)
 atl_fuzzer(fuzz_tunnel_control fuzz_tunnel_control.c LIBS compute_core atl_proto)
 atl_unit_test(test_tunnel_control test_tunnel_control.c LIBS compute_core atl_proto)
 atl_unit_test(test_compute_figures test_figures.c LIBS compute_core atl_proto)

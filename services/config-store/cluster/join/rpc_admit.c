@@ -21,7 +21,6 @@
 #include "view/view.h"
 
 constexpr atl_ns CALL_TIMEOUT = 5 * ATL_SECOND;
-constexpr int VMIDS_MAX = 10000;
 
 struct admission {
     struct config_cluster *cluster;
