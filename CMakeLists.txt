@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(atoll VERSION 0.3.0 LANGUAGES C)
+project(atoll VERSION 0.4.0 LANGUAGES C)
 
 if(CMAKE_INSTALL_PREFIX_INITIALIZED_TO_DEFAULT)
   set(CMAKE_INSTALL_PREFIX /usr CACHE PATH "Installation prefix; units and paths refer to it" FORCE)
