@@ -1,6 +1,7 @@
 /* Fuzzes the reader for text that people write. */
 #include <string.h>
 
+#include "pure/codec/guest_file.h"
 #include "pure/config/files.h"
 #include "pure/formats/lines.h"
 #include "pure/formats/ssh_keys.h"
@@ -30,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_warnings warnings = {.arena = &arena, .file = "file"};
     struct atl_lines lines;
+    (void)atl_guest_volumes_read(data, size, &arena);
     if (atl_lines_init(&lines, data, size, &arena, &warnings) != ATL_OK) {
         atl_assert(warnings.count == 1);
         return 0;

@@ -181,7 +181,7 @@ class Answers(unittest.TestCase):
             try:
                 accepted += bool(node.public_files(install("".join(words))))
             except Refusal as refusal:
-                self.assertRegex(str(refusal), r"^line \d+: |the section is missing|NUL")
+                self.assertRegex(str(refusal), r"^line \d+: |the section is missing|not UTF-8 text")
         self.assertGreater(accepted, 20)
 
 

@@ -64,3 +64,5 @@ atl_unit_test(test_config_etcd_late test_config_etcd_late.c LIBS config_etcd_rig
 atl_unit_test(test_config_tree_file test_config_tree_file.c LIBS config_store_shell LABEL component)
 atl_unit_test(test_config_workers test_config_workers.c LIBS config_fixture)
 atl_unit_test(test_config_join_token test_config_join_token.c memory_backend.c LIBS config_store_shell)
+atl_unit_test(test_config_encodings test_config_encodings.c LIBS config_store_core)
+atl_unit_test(test_config_usage test_config_usage.c LIBS config_store_core)

@@ -105,9 +105,9 @@ static const char *migrate_text(const char *text)
     config_tree_init(&tree, 1);
     assert_atl_ok(config_tree_load(&tree, CONFIG_DOMAINS, text, strlen(text), 1, &err), &err);
     struct config_ops ops = {.arena = &arena};
-    assert_non_null(config_migration_plan(&tree, ATL_STORED_FORMAT_SAFE_REALMS, &ops));
+    config_migrate_realms(&tree, &ops);
     config_tree_done(&tree);
-    if (strcmp(ops.items[0].path, CONFIG_DOMAINS) != 0)
+    if (ops.count == 0)
         return text;
     return atl_arena_strndup(&arena, (const char *)ops.items[0].bytes, ops.items[0].size);
 }

@@ -1,5 +1,6 @@
 /* Requests add, change and remove each kind of section in the files below ha/. */
 #include "atl_test.h"
+#include "atl_test_disks.h"
 #include "atoll/ha/v1/ha.atl.h"
 #include "atoll/replication/v1/replica.msg.h"
 #include "core/config.h"
@@ -375,6 +376,19 @@ static void a_node_whose_storage_has_failed_is_left_out(void **)
     assert_null(guest.disks_cause);
 }
 
+static void each_kind_of_disk_ties_a_guest_to_its_node(void **)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    static const char *const nodes[] = {"n1", "n2"};
+    const struct crm_storages storages = crm_storages_read("dir: local\n\tpath /a\n", &scratch);
+    for (const struct atl_test_disk *disk = atl_test_disks(&scratch); disk->path != NULL; disk++) {
+        Atoll__Ha__V1__GuestView guest = ATOLL__HA__V1__GUEST_VIEW__INIT;
+        guest.node = atl_arena_strdup(&scratch, "n1");
+        crm_disks_index(&storages, disk->text, nodes, ATL_COUNT(nodes), &scratch, &guest);
+        assert_int_equal(guest.n_disk_node, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -387,6 +401,7 @@ int main(void)
         cmocka_unit_test(a_volume_is_found_anywhere_in_its_line),
         cmocka_unit_test(disks_limit_the_recovery_nodes),
         cmocka_unit_test(only_a_complete_replica_of_all_local_disks_allows_a_node),
+        cmocka_unit_test(each_kind_of_disk_ties_a_guest_to_its_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -195,13 +195,15 @@ static void other_spellings_mean_the_same(void **)
         "\ufeffauto b0\r\niface b0 inet static\r\n address \\\r\n 10.0.0.1/24\r\n bridge-ports none\r\n"
         " atoll-nat yes\r\n atoll-dhcp-range 10.0.0.5, 10.0.0.9\r\n# B\u00fcro",
         "# C:\\\nAuto b0 # LAN\nIface b0 INET Static # LAN\nAddress = 10.0.0.1 / 24 # ours\n"
-        "Bridge_Ports: None\natoll-nat=\"Yes\"\natoll-dhcp-range 10.0.0.5\t10.0.0.9 # few\n# B\374ro\n",
+        "Bridge_Ports: None\natoll-nat=\"Yes\"\natoll-dhcp-range 10.0.0.5\t10.0.0.9 # few\n# B\u00fcro\n",
     };
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *plain = describe_file(plain_bridge, &arena);
     assert_string_equal(strstr(plain, "make="), "make=1 nat=1 dhcp=1 addresses=1\n");
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
         assert_string_equal(describe_file(texts[i], &arena), plain);
+    const char *latin = describe_file(atl_arena_format(&arena, "# B\374ro\n%s", plain_bridge), &arena);
+    assert_string_equal(latin, plain); /* a comment in another encoding must not cost the node its network */
 }
 
 static void a_warning_names_file_line_and_word(void **)

@@ -1,6 +1,7 @@
 /* Volume uses, and the findings of the check in a cluster of three nodes. */
 #include "atl_test.h"
 
+#include "atl_test_disks.h"
 #include "core/damage.h"
 #include "core/report.h"
 
@@ -156,9 +157,21 @@ static void commands_quote_user_input(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void each_kind_of_disk_counts_as_a_use(void **)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    const struct storage_config config = {0};
+    for (const struct atl_test_disk *disk = atl_test_disks(&scratch); disk->path != NULL; disk++) {
+        struct storage_uses uses = {.arena = &scratch, .config = &config};
+        storage_uses_read(&uses, disk->path, disk->text, strlen(disk->text));
+        assert_int_equal(uses.count, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_kind_of_disk_counts_as_a_use),
         TEST(a_use_is_found_in_any_spelling),
         TEST(guests_of_other_nodes_count_as_owners_and_on_shared_storage),
         TEST(only_a_disk_that_both_guests_reach_is_shared),

@@ -80,6 +80,9 @@ class Generator(unittest.TestCase):
     def test_a_field_inherits_and_overrides_its_preset(self) -> None:
         self.assertEqual(generate('preset: "node" summary: "Target."'), generate('format: "pve-node" summary: "Target."'))
 
+    def test_a_new_kind_of_disk_gets_into_the_table_that_all_readers_use(self) -> None:
+        self.assertIn('{"nvme", ATL_VOLUME_DRIVE}', generate('name: "nvme0" volume: DRIVE', names=("contract.atl.c",)))
+
     def test_a_range_stands_for_its_values(self) -> None:
         self.assertEqual(generate('value: "root" value: "mp[9-11]"'),
                          generate('value: "root" value: "mp9" value: "mp10" value: "mp11"'))

@@ -1,6 +1,7 @@
 /* vzdump.conf, the request for a guest, notes, selections and the volumes of a container. */
 #include "atl_test.h"
 
+#include "atl_test_disks.h"
 #include "core/jobs/selection.h"
 #include "core/jobs/settings.h"
 
@@ -113,6 +114,17 @@ static void data_without_a_backup_is_found(void **)
     assert_false(backup_is_lone_claim(&guests, "my-pvc-store:vm-9999-disk-2"));
 }
 
+static void each_kind_of_disk_is_in_a_backup(void **)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    for (const struct atl_test_disk *disk = atl_test_disks(&scratch); disk->path != NULL; disk++) {
+        struct backup_guests guests = {0};
+        backup_guests_add(&guests, disk->path, disk->text, strlen(disk->text), &scratch);
+        const Atoll__Backup__V1__IncludedGuest *row = backup_guest_volumes(&guests.items[0], &scratch);
+        assert_true(row->n_children == 1 && row->children[0]->included);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +134,7 @@ int main(void)
         cmocka_unit_test(selections_leave_out_the_guest_of_a_test_restore_but_not_its_clone),
         cmocka_unit_test(a_mount_point_is_included_unless_it_has_backup_0),
         cmocka_unit_test(data_without_a_backup_is_found),
+        cmocka_unit_test(each_kind_of_disk_is_in_a_backup),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     atl_arena_done(&arena);
