@@ -47,6 +47,8 @@
 #include "vm/volumes/rpc.h"
 #include "workers.atl.h"
 
+constexpr int WORKERS_DEFAULT = 4;
+
 static const struct compute_module *const all_modules[] = {
     &compute_vm_module,           &compute_ha_module,        &compute_ct_module,
     &compute_disks_module,        &compute_move_module,      &compute_node_module,
@@ -361,7 +363,6 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
 
 uint32_t compute_max_workers(const struct compute_agent *compute)
 {
-    constexpr int WORKERS_DEFAULT = 4;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const unsigned long workers = strtoul(compute_datacenter(compute, "max_workers", &arena) ?: "", NULL, 10);
     if (workers == 0)

@@ -9,11 +9,11 @@
 #include "core/secrets.h"
 #include "drivers/mounted.h"
 #include "pure/base/array.h"
+#include "pure/codec/guest_file.h"
 #include "storage.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
 #include "worker/worker.h"
-#include "pure/codec/guest_file.h"
 
 /* Each request to storage-worker has the credential, so a changed one takes effect at once. */
 static void read_credential(const struct storage_agent *agent, struct storage_definition *storage,

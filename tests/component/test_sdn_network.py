@@ -259,7 +259,7 @@ def check_list(bench):
 
 
 def check_interrupted_listing(bench: Bench) -> None:
-    """Links and addresses change while the agent lists them. It still makes the next bridge, from a file with a byte-order mark."""
+    """Links and addresses change while the agent lists them. It still makes the next bridge."""
     lines = [f"link add m{i} group 7 type veth peer name p{i}" for i in range(200)]
     lines += [f"addr add 10.77.{i // 250}.{i % 250 + 1}/32 dev m{i % 200}" for i in range(3000)]
     run("ip", "-n", bench.host, "-batch", "-", input="\n".join(lines) + "\nlink del group 7\n")

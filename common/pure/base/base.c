@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-__attribute__((weak)) [[noreturn]] void atl_assert_failed(const char *condition, const char *file, int line)
+[[noreturn]] __attribute__((weak)) void atl_assert_failed(const char *condition, const char *file, int line)
 {
     (void)fprintf(stderr, "<2>assertion failed: %s at %s:%d\n", condition, file, line);
     abort();

@@ -116,7 +116,7 @@ struct atl_field {
     uint8_t kind;    /* enum atl_kind */
     char separator;  /* joins a repeated scalar into one text; 0: a real array */
     uint8_t unit;    /* enum atl_unit */
-    uint8_t volume; /* enum atl_volume_role */
+    uint8_t volume;  /* enum atl_volume_role */
 };
 
 struct atl_message {

@@ -35,13 +35,15 @@ struct atl_guest_file atl_guest_file_read(const void *bytes, size_t size, struct
         } else if (line[0] != '\0' && line[0] != '#') {
             (void)atl_text_cut_comment(line);
             (void)atl_text_pair(line, &key, &value);
-            ATL_PUSH(arena, &file, ((struct atl_guest_line){section, atl_text_lower(key), atl_text_unquote(value)}));
+            ATL_PUSH(arena, &file,
+                     ((struct atl_guest_line){section, atl_text_lower(key), atl_text_unquote(value)}));
         }
     }
     return file;
 }
 
-const char *atl_guest_file_value(const void *bytes, size_t size, const char *section, const char *key, struct atl_arena *arena)
+const char *atl_guest_file_value(const void *bytes, size_t size, const char *section, const char *key,
+                                 struct atl_arena *arena)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const struct atl_guest_file file = atl_guest_file_read(bytes, size, &scratch);
@@ -107,8 +109,11 @@ static void read_property(char *part, struct atl_guest_volume *volume, struct at
 struct atl_guest_volume atl_guest_volume_of(const struct atl_guest_line *line, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf options = {0};
-    struct atl_guest_volume volume = {.section = line->section, .key = line->key, .role = atl_volume_role_of(line->key),
-                                      .volume = "", .is_cdrom = strcmp(line->key, "cdrom") == 0};
+    struct atl_guest_volume volume = {.section = line->section,
+                                      .key = line->key,
+                                      .role = atl_volume_role_of(line->key),
+                                      .volume = "",
+                                      .is_cdrom = strcmp(line->key, "cdrom") == 0};
     char *rest = atl_arena_strdup(arena, line->value);
     for (char *part; (part = strsep(&rest, ",")) != NULL;)
         read_property(part, &volume, &options);

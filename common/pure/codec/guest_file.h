@@ -1,6 +1,7 @@
 /*
- * Reads single lines of a guest's file, and its volumes. Unlike the codec, it checks no value, so a line with a faulty
- * option still counts. Other code does not search the bytes of such a file, because users spell its lines in many ways.
+ * Reads single lines of a guest's file, and its volumes. Unlike the codec, it checks no value, so a line with
+ * a faulty option still counts. Other code does not search the bytes of such a file, because users spell its
+ * lines in many ways.
  */
 #ifndef ATL_PURE_GUEST_FILE_H
 #define ATL_PURE_GUEST_FILE_H
@@ -9,8 +10,9 @@
 #include "pure/codec/contract.h"
 
 struct atl_guest_line {
-    const char *section; /* "" for the present settings; else as in its header, but "PENDING" for pending changes */
-    const char *key;     /* in small letters */
+    const char
+        *section; /* "" for the present settings; else as in its header, but "PENDING" for pending changes */
+    const char *key; /* in small letters */
     const char *value;
 };
 
@@ -24,7 +26,8 @@ struct atl_guest_file {
 struct atl_guest_file atl_guest_file_read(const void *bytes, size_t size, struct atl_arena *arena);
 
 /* Returns the value of a setting in a section, or NULL. */
-const char *atl_guest_file_value(const void *bytes, size_t size, const char *section, const char *key, struct atl_arena *arena);
+const char *atl_guest_file_value(const void *bytes, size_t size, const char *section, const char *key,
+                                 struct atl_arena *arena);
 
 /* Returns whether the file has this text anywhere. Use it only to skip files before you read their lines. */
 bool atl_guest_file_may_name(const void *bytes, size_t size, const char *text);
@@ -52,7 +55,8 @@ struct atl_guest_volumes {
     size_t capacity;
 };
 
-/* Lists the volumes of all sections, in the order of the file. The contract says which settings name a volume. */
+/* Lists the volumes of all sections, in the order of the file. The contract says which settings name a
+ * volume. */
 struct atl_guest_volumes atl_guest_volumes_read(const void *bytes, size_t size, struct atl_arena *arena);
 
 /* Reads the value of one line. Its role is ATL_VOLUME_NONE if the setting names no volume. */

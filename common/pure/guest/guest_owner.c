@@ -8,8 +8,8 @@
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
-#include "pure/codec/guest_identity.h"
 #include "pure/codec/guest_file.h"
+#include "pure/codec/guest_identity.h"
 
 constexpr int LAST_LIVING_PHASE = 1; /* of a record: preparing or ready */
 

@@ -6,10 +6,10 @@
 #include "atoll/replication/v1/replica.msg.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
+#include "pure/codec/guest_file.h"
 #include "pure/codec/pack.h"
 #include "pure/formats/calendar.h"
 #include "pure/storage/volid.h"
-#include "pure/codec/guest_file.h"
 
 char *atl_replica_path(uint32_t vmid, struct atl_arena *arena)
 {
@@ -103,7 +103,8 @@ const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *
 
 /* --- the guest's file --- */
 
-const char **atl_replica_volumes_in(const char *text, size_t size, const char *section, uint32_t vmid, struct atl_arena *arena)
+const char **atl_replica_volumes_in(const char *text, size_t size, const char *section, uint32_t vmid,
+                                    struct atl_arena *arena)
 {
     const struct atl_guest_volumes all = atl_guest_volumes_read(text, size, arena);
     const char **volumes = atl_arena_array(arena, const char *, all.count + 1);
@@ -119,14 +120,15 @@ const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, 
     const struct atl_guest_volumes all = atl_guest_volumes_read(text, size, arena);
     for (size_t i = 0; i < all.count; i++) {
         const struct atl_guest_volume *volume = &all.items[i];
-        if (volume->section[0] == '\0' && atl_volume_is_attached(volume->role) && !volume->skips_replication &&
-            atl_volid_owner(volume->volume) == vmid)
+        if (volume->section[0] == '\0' && atl_volume_is_attached(volume->role) &&
+            !volume->skips_replication && atl_volid_owner(volume->volume) == vmid)
             atl_buf_printf(&list, "%s\n", volume->volume);
     }
     return list.length > 0 ? atl_arena_strndup(arena, list.data, list.length) : "";
 }
 
-void atl_replica_note_snapshots(Atoll__Replication__V1__Replica *replica, const char *text, size_t size, struct atl_arena *arena)
+void atl_replica_note_snapshots(Atoll__Replication__V1__Replica *replica, const char *text, size_t size,
+                                struct atl_arena *arena)
 {
     size_t capacity = 0;
     const struct atl_guest_file file = atl_guest_file_read(text, size, arena);

@@ -36,7 +36,8 @@ const char *atl_replica_describe_failover(const Atoll__Replication__V1__Record *
                                           struct atl_arena *arena);
 
 /* Lists the guest's own volumes that a section of its file names; NULL-terminated. */
-const char **atl_replica_volumes_in(const char *text, size_t size, const char *section, uint32_t vmid, struct atl_arena *arena);
+const char **atl_replica_volumes_in(const char *text, size_t size, const char *section, uint32_t vmid,
+                                    struct atl_arena *arena);
 /* Returns a text that differs for two files of a guest if a run would copy other volumes. */
 const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, struct atl_arena *arena);
 /* Adds the names of the snapshots in a guest's file to the replica. */

@@ -5,11 +5,11 @@
 #include "atoll/replication/v1/replication.msg.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
+#include "pure/codec/guest_file.h"
 #include "pure/codec/pack.h"
 #include "pure/storage/replica_record.h"
 #include "replication/replication.h"
 #include "tree/collection.h"
-#include "pure/codec/guest_file.h"
 
 /* "nodes/n1/qemu-server/100.conf" */
 static void add_guest(const char *path, const struct atl_file *file, void *user)
@@ -20,12 +20,13 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
     bool is_vm = atl_text_begins(folder, "/qemu-server/");
     if (!is_vm && !atl_text_begins(folder, "/lxc/"))
         return;
-    ATL_APPEND(view->arena, view->guests, view->guest_count, &view->guest_capacity,
-               (struct backup_replication_guest){
-                   .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
-                   .is_vm = is_vm,
-                   .is_locked = atl_guest_file_value(file->bytes, file->size, "", "lock", view->arena) != NULL,
-                   .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))});
+    ATL_APPEND(
+        view->arena, view->guests, view->guest_count, &view->guest_capacity,
+        (struct backup_replication_guest){
+            .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
+            .is_vm = is_vm,
+            .is_locked = atl_guest_file_value(file->bytes, file->size, "", "lock", view->arena) != NULL,
+            .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))});
 }
 
 static int by_vmid(const void *left, const void *right)

@@ -92,7 +92,8 @@ static enum atl_code run_snapshot_task(struct compute_guest_task *guest, const s
 
 static enum atl_code check_target(struct compute_guest_task *guest, const char *target, struct atl_error *err)
 {
-    for (const char **volid = atl_replica_volumes_in(guest->file.bytes, guest->file.size, target, guest->vmid, guest->arena);
+    for (const char **volid =
+             atl_replica_volumes_in(guest->file.bytes, guest->file.size, target, guest->vmid, guest->arena);
          *volid != NULL; volid++) {
         if (strstr(*volid, "-state-") == NULL &&
             strstr(*volid, "-cloudinit") == NULL) /* these have no snapshots */

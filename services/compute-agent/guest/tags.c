@@ -8,10 +8,10 @@
 #include "core/guest/claims.h"
 #include "guest/firewall.h"
 #include "pure/base/text.h"
+#include "pure/codec/guest_file.h"
 #include "pure/config/firewall_file.h"
 #include "pure/formats/stored_format.h"
 #include "tree/cache_text.h"
-#include "pure/codec/guest_file.h"
 
 static struct atl_tag_policy read_policy(const struct atl_file *file, struct atl_arena *arena)
 {

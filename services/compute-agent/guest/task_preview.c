@@ -4,8 +4,8 @@
 #include "core/bin/text.h"
 #include "guest/preview.h"
 #include "pure/base/text.h"
-#include "pure/storage/volid.h"
 #include "pure/codec/guest_file.h"
+#include "pure/storage/volid.h"
 
 constexpr int RECENT_BACKUP_S = 7 * 24 * 3600;
 
@@ -122,11 +122,12 @@ static enum atl_bin_fate fate_of_snapshots(const struct foreseen_loss *seen, enu
 {
     if (!seen->loss->is_replaced || data != ATL_BIN_IS_KEPT)
         return data;
-    const struct atl_guest_volumes all = atl_guest_volumes_read(seen->guest->file.bytes, seen->guest->file.size, seen->guest->arena);
+    const struct atl_guest_volumes all =
+        atl_guest_volumes_read(seen->guest->file.bytes, seen->guest->file.size, seen->guest->arena);
     for (size_t i = 0; i < all.count; i++) {
         const char *volid = all.items[i].volume;
-        if (all.items[i].section[0] != '\0' && atl_volid_owner(volid) == seen->guest->vmid && !is_cloud_init(volid) &&
-            !is_foreseen(seen, volid))
+        if (all.items[i].section[0] != '\0' && atl_volid_owner(volid) == seen->guest->vmid &&
+            !is_cloud_init(volid) && !is_foreseen(seen, volid))
             return ATL_BIN_IS_INCOMPLETE;
     }
     return data;

@@ -6,8 +6,8 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/wait.h"
-#include "pure/storage/replica_record.h"
 #include "pure/codec/guest_file.h"
+#include "pure/storage/replica_record.h"
 #include "pure/storage/volid.h"
 
 constexpr int WAIT_MS = 500;
@@ -113,7 +113,8 @@ bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *va
     const char *volid = atl_guest_volume_of(&(struct atl_guest_line){"", "", value}, guest->arena).volume;
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     return atl_volid_owner(volid) == guest->vmid && strstr(volid, "-cloudinit") == NULL &&
-           compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, NULL) == ATL_E_ABSENT;
+           compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, NULL) ==
+               ATL_E_ABSENT;
 }
 
 enum atl_code compute_guest_alloc_volume(struct compute_guest_task *guest,

@@ -7,8 +7,8 @@
 #include "core/guest/guest.h"
 #include "core/guest/startup.h"
 #include "node/bulk.h"
-#include "tree/txn.h"
 #include "pure/codec/guest_file.h"
+#include "tree/txn.h"
 
 /* A guest that has just moved or was removed has no order; its action then reports the error. */
 static enum atl_code read_startup(struct atl_bus *bus, const Atoll__Node__V1__AllItem *item,
@@ -21,7 +21,8 @@ static enum atl_code read_startup(struct atl_bus *bus, const Atoll__Node__V1__Al
     enum atl_code code = atl_store_get_wait(bus, path, &arena, &file, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
-    compute_startup_parse(atl_guest_file_value(file.bytes, file.size, "", "startup", &arena), item->vmid, ret_startup);
+    compute_startup_parse(atl_guest_file_value(file.bytes, file.size, "", "startup", &arena), item->vmid,
+                          ret_startup);
     return ATL_OK;
 }
 

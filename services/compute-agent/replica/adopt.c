@@ -9,8 +9,8 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "pure/base/text.h"
-#include "replica/replica.h"
 #include "pure/codec/guest_file.h"
+#include "replica/replica.h"
 
 static const atl_ns lock_within = 60 * ATL_MINUTE; /* the holder may apply a large difference */
 
@@ -134,9 +134,11 @@ static enum atl_code count_volumes(struct compute_guest_task *guest,
                                    const Atoll__Replication__V1__Replica *replica, const char *name,
                                    struct survivors *ret_survivors, struct atl_error *err)
 {
-    const char *time = atl_guest_file_value(guest->file.bytes, guest->file.size, name, "snaptime", guest->arena);
+    const char *time =
+        atl_guest_file_value(guest->file.bytes, guest->file.size, name, "snaptime", guest->arena);
     const bool is_newer = time != NULL && strtoll(time, NULL, 10) > replica->time;
-    for (const char **volid = atl_replica_volumes_in(guest->file.bytes, guest->file.size, name, guest->vmid, guest->arena);
+    for (const char **volid =
+             atl_replica_volumes_in(guest->file.bytes, guest->file.size, name, guest->vmid, guest->arena);
          *volid != NULL; volid++) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         if (strstr(*volid, "-cloudinit") != NULL)

@@ -41,7 +41,7 @@ struct lookup_op {
     struct atl_arena *arena;
     Atoll__Ha__V1__GuestView *guest;
     const struct atl_guest_volume *disk; /* the one in question */
-    bool is_inactive; /* its storage, on some node */
+    bool is_inactive;                    /* its storage, on some node */
 };
 
 static struct crm_storage *find_storage(const struct crm_storages *storages, const char *name)
@@ -95,8 +95,8 @@ static struct atl_coded_text describe_cause(const struct lookup_op *lookup_op, c
     else if (volume[0] != '/')
         state = atl_replica_why_unserved(lookup_op->storages->replicas, volume,
                                          lookup_op->disk->skips_replication);
-    return atl_coded_format(lookup_op->arena, ATL_CODED("tie-disk", "%s (%s) %s"), lookup_op->disk->key, volume,
-                            state);
+    return atl_coded_format(lookup_op->arena, ATL_CODED("tie-disk", "%s (%s) %s"), lookup_op->disk->key,
+                            volume, state);
 }
 
 /* Keeps only the nodes in `list`; NULL keeps the nodes that have the local volume. */

@@ -15,8 +15,8 @@
 #include "pure/access/leader.h"
 #include "pure/access/retired.h"
 #include "pure/base/text.h"
-#include "task/wait.h"
 #include "pure/codec/guest_file.h"
+#include "task/wait.h"
 
 /* A request of a killed test may still create its guest. */
 constexpr int LATE_REQUEST_S = 50;

@@ -40,13 +40,20 @@ static void resolve_volume(const struct storage_uses *uses, struct storage_use *
         use->parent = storage_volume_path(use->storage, &base, uses->arena);
 }
 
-static void read_line(struct storage_uses *uses, const struct storage_guest *guest, const struct atl_guest_line *line)
+static void read_line(struct storage_uses *uses, const struct storage_guest *guest,
+                      const struct atl_guest_line *line)
 {
-    if (atl_volume_role_of(line->key) == ATL_VOLUME_NONE && !(uses->with_devices && atl_text_begins(line->key, "dev")))
+    if (atl_volume_role_of(line->key) == ATL_VOLUME_NONE &&
+        !(uses->with_devices && atl_text_begins(line->key, "dev")))
         return;
     const struct atl_guest_volume volume = atl_guest_volume_of(line, uses->arena);
-    struct storage_use use = {.guest = guest, .key = volume.key, .volid = volume.volume, .options = volume.options,
-                              .in_section = volume.section[0] != '\0', .cdrom = volume.is_cdrom, .read_only = volume.is_read_only};
+    struct storage_use use = {.guest = guest,
+                              .key = volume.key,
+                              .volid = volume.volume,
+                              .options = volume.options,
+                              .in_section = volume.section[0] != '\0',
+                              .cdrom = volume.is_cdrom,
+                              .read_only = volume.is_read_only};
     if (strpbrk(use.volid, ":/") == NULL)
         return; /* "none" */
     const char *name = use.volid + strcspn(use.volid, ":");

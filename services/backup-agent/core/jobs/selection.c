@@ -13,9 +13,9 @@
 #include "pure/base/temporary.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
+#include "pure/codec/guest_file.h"
 #include "pure/storage/claim.h"
 #include "pure/storage/volid.h"
-#include "pure/codec/guest_file.h"
 
 static void append(struct backup_guests *guests, struct backup_guest guest, struct atl_arena *arena)
 {
@@ -95,7 +95,8 @@ static const char *explain(const struct atl_guest_volume *volume, bool *ret_incl
         return "unused volume";
     if (volume->role == ATL_VOLUME_MOUNT && volume->volume[0] == '/')
         return "not a volume";
-    if (volume->is_cdrom || (volume->role == ATL_VOLUME_DRIVE && strstr(volume->volume, "-cloudinit") != NULL))
+    if (volume->is_cdrom ||
+        (volume->role == ATL_VOLUME_DRIVE && strstr(volume->volume, "-cloudinit") != NULL))
         return "CD-ROM or cloud-init drive";
     *ret_included = volume->role == ATL_VOLUME_ROOT || !volume->skips_backup ||
                     (volume->role == ATL_VOLUME_DRIVE && atl_volid_is_claim(volume->volume));
@@ -109,7 +110,8 @@ static const char *explain(const struct atl_guest_volume *volume, bool *ret_incl
 /* Returns the volumes of the present settings, without saved memory. */
 static struct atl_guest_volumes list_volumes(const struct backup_guest *guest, struct atl_arena *arena)
 {
-    struct atl_guest_volumes volumes = atl_guest_volumes_read(guest->text, guest->node != NULL ? guest->size : 0, arena);
+    struct atl_guest_volumes volumes =
+        atl_guest_volumes_read(guest->text, guest->node != NULL ? guest->size : 0, arena);
     size_t kept = 0;
     for (size_t i = 0; i < volumes.count; i++)
         if (volumes.items[i].section[0] == '\0' && volumes.items[i].role != ATL_VOLUME_MEMORY)
@@ -118,7 +120,8 @@ static struct atl_guest_volumes list_volumes(const struct backup_guest *guest, s
     return volumes;
 }
 
-Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest *guest, struct atl_arena *arena)
+Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest *guest,
+                                                       struct atl_arena *arena)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     auto row = pb_backup_included_guest_new(arena);
@@ -145,7 +148,8 @@ Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest
 static bool is_omitted(const struct atl_guest_volume *volume)
 {
     return volume->role == ATL_VOLUME_UNUSED ||
-           (volume->role == ATL_VOLUME_MOUNT && volume->volume[0] == '/' && !volume->skips_backup && !volume->is_read_only);
+           (volume->role == ATL_VOLUME_MOUNT && volume->volume[0] == '/' && !volume->skips_backup &&
+            !volume->is_read_only);
 }
 
 char *backup_guest_omissions(const struct backup_guest *guest, struct atl_arena *arena)

@@ -6,8 +6,8 @@
 #include "core/vm/config.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
-#include "pure/storage/volid.h"
 #include "pure/codec/guest_file.h"
+#include "pure/storage/volid.h"
 
 #define HEX_DIGITS "0123456789abcdefABCDEF"
 
@@ -29,7 +29,8 @@ char *compute_bin_entry_of(const char *text, struct atl_arena *arena)
 {
     for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         const char *id = atl_text_after(line, ATL_BIN_PLACEHOLDER_MARK);
-        if (id != NULL && atl_text_is(atl_guest_file_value(text, strlen(text), "", "lock", arena), COMPUTE_BIN_LOCK))
+        if (id != NULL &&
+            atl_text_is(atl_guest_file_value(text, strlen(text), "", "lock", arena), COMPUTE_BIN_LOCK))
             return atl_arena_strndup(arena, id, strspn(id, HEX_DIGITS "-"));
     }
     return NULL;

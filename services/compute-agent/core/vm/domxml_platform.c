@@ -163,14 +163,15 @@ static void memory_backing(const struct compute_guest *guest, struct compute_xml
 }
 
 /* The bits of the guest policy, from AMD's specifications of SEV and SEV-SNP. */
+constexpr unsigned int NO_DEBUG = 1;
+constexpr unsigned int NO_KEY_SHARING = 2;
+constexpr unsigned int ENCRYPTED_STATE = 4;
+constexpr unsigned int SNP_SMT = 1 << 16;
+constexpr unsigned int SNP_ALWAYS_SET = 1 << 17;
+constexpr unsigned int SNP_DEBUG = 1 << 19;
+
 static unsigned int encryption_policy(const Atoll__Qemu__V1__AmdSev *sev)
 {
-    constexpr int NO_DEBUG = 1;
-    constexpr int NO_KEY_SHARING = 2;
-    constexpr int ENCRYPTED_STATE = 4;
-    constexpr int SNP_SMT = 1 << 16;
-    constexpr int SNP_ALWAYS_SET = 1 << 17;
-    constexpr int SNP_DEBUG = 1 << 19;
     if (atl_text_is(sev->type, "snp"))
         return SNP_ALWAYS_SET | (!sev->has_allow_smt || sev->allow_smt ? SNP_SMT : 0U) |
                (sev->no_debug ? 0U : SNP_DEBUG);

@@ -25,6 +25,7 @@
 #include "vm/qmp.h"
 #include "vm/volumes/operation.h"
 
+constexpr int DRAIN_S = 600;
 constexpr int PIPE_BYTES = 1 << 20;
 static const atl_ns poll_period = 10 * ATL_MS;
 
@@ -93,7 +94,6 @@ static enum atl_code migrate_into(struct compute_vm_task *worker, int *fd, struc
 
 static enum atl_code write_stream(struct compute_vm_task *worker, int volume, struct atl_error *err)
 {
-    constexpr int DRAIN_S = 600;
     constexpr int CANCEL_S = 5;
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)

@@ -80,8 +80,8 @@ const char *config_own_volume(const struct atl_message *table, const char *key, 
                               uint32_t vmid, struct atl_arena *arena)
 {
     const struct atl_field *field = atl_message_field(table, key);
-    if (field == NULL || value == NULL ||
-        field->volume == ATL_VOLUME_NONE || field->volume == ATL_VOLUME_MEMORY)
+    if (field == NULL || value == NULL || field->volume == ATL_VOLUME_NONE ||
+        field->volume == ATL_VOLUME_MEMORY)
         return NULL;
 
     char *rest = atl_arena_strdup(arena, value);

@@ -7,8 +7,8 @@
 #include "core/tree/path.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
-#include "pure/config/files.h"
 #include "pure/codec/guest_file.h"
+#include "pure/config/files.h"
 
 constexpr int MEMORY_DEFAULT_MIB = 512;
 constexpr int MIB = 1 << 20;
@@ -32,8 +32,8 @@ static int64_t amount_of(double number, double max)
     return whole + ((double)whole < number && number < max);
 }
 
-static void add_disk(struct part *part, const struct atl_guest_volume *disk, bool is_container, struct atl_list *volumes,
-                     struct atl_arena *arena)
+static void add_disk(struct part *part, const struct atl_guest_volume *disk, bool is_container,
+                     struct atl_list *volumes, struct atl_arena *arena)
 {
     const char *volume = disk->volume;
     const char *size = disk->size;
@@ -76,7 +76,8 @@ static void read_setting(struct part *part, const char *key, const char *value)
 /* A pending deletion brings back the default. atl_file_plain() leaves that line out. */
 static void delete_settings(struct part *part, const void *bytes, size_t size, struct atl_arena *arena)
 {
-    const struct atl_list list = atl_list_from_text(atl_guest_file_value(bytes, size, "PENDING", "delete", arena) ?: "", arena);
+    const struct atl_list list =
+        atl_list_from_text(atl_guest_file_value(bytes, size, "PENDING", "delete", arena) ?: "", arena);
     for (size_t i = 0; i < list.count; i++)
         read_setting(part, list.items[i] + (list.items[i][0] == '!'), "0");
 }
@@ -101,7 +102,8 @@ static void count_part(struct config_guest_usage *usage, const struct part *part
     usage->unbounded[CONFIG_DISK] = (int)larger(usage->unbounded[CONFIG_DISK], part->sizeless);
 }
 
-/* Reads the settings of one section, and moves *at to the next header. The state of the firmware is too small to count. */
+/* Reads the settings of one section, and moves *at to the next header. The state of the firmware is too small
+ * to count. */
 static void read_part(struct part *part, const struct atl_guest_file *file, size_t *at, bool is_container,
                       struct atl_list *volumes, struct atl_arena *arena)
 {
@@ -117,7 +119,8 @@ static void read_part(struct part *part, const struct atl_guest_file *file, size
     }
 }
 
-struct config_guest_usage config_guest_usage(const char *path, const void *bytes, size_t size, struct atl_arena *arena)
+struct config_guest_usage config_guest_usage(const char *path, const void *bytes, size_t size,
+                                             struct atl_arena *arena)
 {
     struct config_guest_usage usage = {.amounts = {[CONFIG_GUESTS] = 1}};
     bool is_container = config_guest_path(path).type == CONFIG_LXC;
@@ -132,7 +135,8 @@ struct config_guest_usage config_guest_usage(const char *path, const void *bytes
     while (at < file.count) {
         struct part snapshot = {.is_snapshot = true};
         const char *section = file.items[at++].section;
-        read_part(strcmp(section, "PENDING") == 0 ? &next : &snapshot, &file, &at, is_container, &usage.volumes, arena);
+        read_part(strcmp(section, "PENDING") == 0 ? &next : &snapshot, &file, &at, is_container,
+                  &usage.volumes, arena);
         if (atl_guest_section_is_snapshot(section))
             count_part(&usage, &snapshot, is_container);
     }

@@ -9,9 +9,9 @@
 #include "pure/access/owner.h"
 #include "pure/access/seats.h"
 #include "pure/base/text.h"
+#include "pure/codec/guest_file.h"
 #include "pure/codec/guest_identity.h"
 #include "pure/codec/pack.h"
-#include "pure/codec/guest_file.h"
 
 constexpr int MEMBER_READY_PHASE = 1;
 

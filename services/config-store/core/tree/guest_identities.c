@@ -7,9 +7,9 @@
 #include "core/tree/ops.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
+#include "pure/codec/guest_file.h"
 #include "pure/codec/guest_identity.h"
 #include "pure/formats/lines.h"
-#include "pure/codec/guest_file.h"
 
 struct identity_search {
     const struct config_tree *tree;

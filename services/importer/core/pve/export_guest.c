@@ -3,9 +3,9 @@
 
 #include "core/pve/planner.h"
 #include "pure/base/text.h"
+#include "pure/codec/guest_file.h"
 #include "pure/guest/hardware.h"
 #include "pure/storage/pve_limits.h"
-#include "pure/codec/guest_file.h"
 
 /* Proxmox VE has only one kind of hardware, and no setting for it. So a file names only the other kinds. */
 static void name_other_value(struct config_entry *section, const char *key, const char *usual,

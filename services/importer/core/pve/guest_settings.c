@@ -4,9 +4,9 @@
 #include "core/pve/planner.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
+#include "pure/codec/guest_file.h"
 #include "pure/guest/hardware.h"
 #include "pure/storage/storage_map.h"
-#include "pure/codec/guest_file.h"
 
 #define VOLUME_KEYS "* file volume"
 
