@@ -108,11 +108,12 @@ endfunction()
 # atl_embed_text(SYMBOL FILE LIBRARY NAME): a library that has the file as the string SYMBOL.
 function(atl_embed_text symbol file)
   cmake_parse_arguments(A "" "LIBRARY" "" ${ARGN})
+  cmake_path(ABSOLUTE_PATH file)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
-  file(READ ${file} hex HEX)
-  string(REGEX REPLACE "(..)" "\\\\x\\1" escaped "${hex}")
-  file(CONFIGURE OUTPUT ${symbol}.c CONTENT "const char ${symbol}[] = \"@escaped@\";\n" @ONLY)
+  file(SHA256 ${file} digest) # Debian's ccache does not notice a change of an embedded file
+  file(CONFIGURE OUTPUT ${symbol}.c CONTENT "/* @digest@ */\nconst char ${symbol}[] = {\n#embed \"@file@\"\n, 0};\n" @ONLY)
   add_library(${A_LIBRARY} STATIC ${CMAKE_CURRENT_BINARY_DIR}/${symbol}.c)
+  target_link_libraries(${A_LIBRARY} PRIVATE atl_base_flags)
 endfunction()
 
 # The programs of an installation, without the tests.
