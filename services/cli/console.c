@@ -190,7 +190,8 @@ enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport 
     const bool enters = strcmp(args->command->verb, "enter") == 0;
     if (!enters || cli_root_open(args, transport, &local, NULL) != ATL_OK) {
         if (enters)
-            cli_warn("with --host, the container's setting cmode decides whether you get a shell or a login");
+            cli_warn("from another machine, the container's setting cmode decides whether you get a shell or "
+                     "a login");
         return run_session(args, transport, args->command->rpc, arena, errors, err);
     }
     atl_assert(local.call != NULL);
