@@ -87,7 +87,8 @@ static enum atl_code put_file(const struct cli_args *args, Atoll__Store__V1__Put
         return code;
     (void)fprintf(stderr, "atoll: %s\n", err->text);
     return atl_fail(err, code, NULL, "%s was not stored; correct the file%s", put->path,
-                    put->force ? "" : ", or use --force");
+                    put->force || !atl_text_is_utf8(bytes.data, bytes.length, NULL) ? ""
+                                                                                    : ", or use --force");
 }
 
 /* --- editing --- */

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "caller.h"
+#include "core/names.h"
+#include "pure/config/file_kinds.h"
 #include "store.h"
 
 constexpr int HANDLES_MAX = 4096;
@@ -176,9 +178,14 @@ int fs_write(struct fs *fs, struct fs_handle *handle, const char *bytes, size_t 
     else
         handle->appends = false;
     int number = resize_content(fs, handle, offset + size > length ? offset + size : length);
-    if (number == 0)
-        memcpy(handle->content.data + offset, bytes, size);
-    return number;
+    if (number != 0)
+        return number;
+    memcpy(handle->content.data + offset, bytes, size);
+    /* A shell ignores a failure of close(), so the write itself must fail. */
+    return offset <= length && atl_file_must_be_utf8(handle->path) && !handle->is_draft &&
+                   fs_has_other_encoding(handle->content.data, offset, offset + size)
+               ? fail_handle(fs, handle, EILSEQ)
+               : 0;
 }
 
 int fs_truncate(struct fs *fs, struct fs_handle *handle, uint64_t size)

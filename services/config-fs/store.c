@@ -97,6 +97,8 @@ static int report_refusal(const char *path, const struct atl_error *error)
     atl_log(ATL_WARNING, "change-refused", "%s: %s", path, error->text);
     if (error->reason == ATL_REASON_NO_QUORUM)
         return EACCES;
+    if (error->code == ATL_E_INVALID && strcmp(error->field, "encoding") == 0)
+        return EILSEQ;
     return error->code < ATL_CODES && numbers[error->code] != 0 ? numbers[error->code] : EIO;
 }
 

@@ -68,6 +68,14 @@ class Files(unittest.TestCase):
         self.assertEqual(without_identity(shell("cat lxc/450.conf; rm lxc/450.conf; test ! -e priv/lock/old")), "cores: 1\n")
         wait_for("the pool", 30, lambda: "web" in [pool["poolid"] for pool in env.rest.get("/pools")])
 
+    def test_another_encoding_fails_at_the_write(self) -> None:
+        shell("echo 'cores: 1' >qemu-server/471.conf; printf '#M\\374ller\\n' >own.txt")
+        for script in ("printf '#M\\374ller\\n' >>qemu-server/471.conf", "cp own.txt qemu-server/471.conf",
+                       "mv own.txt qemu-server/471.conf"):
+            shell(script, fails=True)
+        shell("(printf '#M\\303'; printf '\\274ller\\n') >>qemu-server/471.conf; rm own.txt")
+        self.assertRegex(shell("cat qemu-server/471.conf; rm qemu-server/471.conf"), "(?s)(?=.*cores: 1).*#Müller")
+
     def test_tools_that_copy_and_append(self) -> None:
         shell("echo a >made; chmod 600 made; mv made moved; chown nobody moved; mkdir new; chmod 700 new; rm -r moved new")
         self.assertEqual(len(set(shell("stat -c %y .members; sleep 1.5; stat -c %y .members").splitlines())), 1)

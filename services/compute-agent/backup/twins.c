@@ -181,7 +181,7 @@ enum atl_code compute_backup_check_replaced(const struct compute_agent *compute,
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "other-guest",
                     "the backup is not of guest %" PRIu32 ", but of a guest with another pool or other "
-                    "permissions; check the id, or give other-guest",
+                    "permissions; check the id, or give other-guest=1",
                     restore->vmid);
 }
 

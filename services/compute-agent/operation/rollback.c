@@ -62,6 +62,21 @@ static enum atl_code copy_beside(struct compute_op *op, const char *volid, const
                          cause.text);
 }
 
+/* Returns the copies that no entry of the bin names. */
+static struct atl_list list_refused(const struct atl_list *copies, const struct atl_bin *entries,
+                                    struct atl_arena *arena)
+{
+    struct atl_list taken = {0};
+    struct atl_list refused = {0};
+    for (size_t i = 0; i < entries->count; i++)
+        for (size_t k = 0; k < entries->items[i].record->n_volume; k++)
+            atl_list_append(&taken, entries->items[i].record->volume[k]->volid, arena);
+    for (size_t i = 0; i < copies->count; i++)
+        if (!atl_list_has(&taken, copies->items[i]))
+            atl_list_append(&refused, copies->items[i], arena);
+    return refused;
+}
+
 /* Stops the guest, and gives the bin an entry with copies of its volumes and with its present settings. */
 static enum atl_code keep_state(struct compute_op *op, const struct compute_bin_verdict *verdict,
                                 struct atl_error *err)
@@ -96,8 +111,9 @@ static enum atl_code keep_state(struct compute_op *op, const struct compute_bin_
         .snapshot = op->snapname};
     ATL_TRY(compute_bin_announce(guest, &drop, &entries, err));
     compute_op_crash_at(op, "recorded");
+    const struct atl_list refused = list_refused(&volumes, &entries, guest->arena);
     compute_bin_collect(guest, &entries);
-    (void)compute_guest_free_volumes(guest, drop.volumes, drop.volume_count); /* those that the bin refused */
+    (void)compute_guest_free_volumes(guest, (const char *const *)refused.items, refused.count);
     compute_bin_limit_states(guest);
     return atl_task_stopped(guest->task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped")
                                          : ATL_OK;

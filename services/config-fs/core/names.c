@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/formats/lines.h"
+#include "pure/formats/utf8.h"
 
 bool fs_path_is_draft(const char *path)
 {
@@ -83,4 +84,15 @@ bool fs_rename_is_replacement(const char *program, const char *from, const char 
     const char *suffix = atl_text_after(to, from);
     return suffix != NULL &&
            (strcmp(suffix, "~") == 0 || strcmp(program, "sed") == 0 || strcmp(program, "perl") == 0);
+}
+
+bool fs_has_other_encoding(const char *bytes, size_t from, size_t to)
+{
+    for (int i = 0; i < 3 && from > 0 && from < to && ((unsigned char)bytes[from] & 0xc0) == 0x80; i++)
+        from++;
+    const size_t fault = from + atl_utf8_span(bytes + from, strnlen(bytes + from, to - from));
+    bool is_cut = fault < to && to - fault < 4 && (unsigned char)bytes[fault] >= 0xc2;
+    for (size_t i = fault + 1; is_cut && i < to; i++)
+        is_cut = ((unsigned char)bytes[i] & 0xc0) == 0x80;
+    return fault < to && !is_cut;
 }

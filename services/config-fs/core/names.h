@@ -18,4 +18,7 @@ size_t fs_path_bytes_max(const char *path);
 bool fs_unlink_is_replacement(const char *program);
 bool fs_rename_is_replacement(const char *program, const char *from, const char *to);
 
+/* Returns whether the bytes from `from` to `to` are not UTF-8 text. A character may be cut at either end. */
+bool fs_has_other_encoding(const char *bytes, size_t from, size_t to);
+
 #endif

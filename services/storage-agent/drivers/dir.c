@@ -397,4 +397,5 @@ const struct storage_driver storage_driver_dir = {
     .place_backup = dir_place_backup,
     .write_log = dir_write_log,
     .sweep = dir_sweep,
+    .tidy = dir_tidy,
 };

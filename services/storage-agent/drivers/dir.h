@@ -104,6 +104,8 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
 enum atl_code dir_mark(const struct storage_definition *storage, const struct storage_volume *volume,
                        const char *notes, const bool *protected, struct atl_error *err);
 void dir_sweep(const struct storage_definition *storage);
+/* Sweeps a storage that was away when dir_sweep() ran. */
+void dir_tidy(const struct storage_definition *storage);
 /* Sidecar files of backups: fills notes and protected. */
 void dir_read_marks(int folder, const struct storage_volume *volume, struct storage_info *info);
 /* Finds the guest's lowest free disk number, starting at `from`. */

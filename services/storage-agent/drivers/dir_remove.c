@@ -3,12 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "io/lock.h"
+#include "io/loop.h"
+#include "pure/base/map.h"
 #include "pure/storage/archive_name.h"
 
 /* Sidecar of a backup: "FILE.notes", "FILE.protected", "FILE.identity", "FILE.sha256". */
@@ -146,16 +150,26 @@ void dir_remove_leftover(int folder, const char *name)
     (void)code; /* the next start retries */
 }
 
-static void sweep_folder(int folder)
+/* The name of a temporary file begins with the second of its creation. */
+static bool is_leftover(const char *name, int64_t before)
+{
+    char second[9] = "";
+    if (!dir_temporary_ours(name))
+        return false;
+    (void)atl_copy(second, sizeof second, strrchr(name, '-') + 1);
+    return strtoll(second, NULL, 16) < before;
+}
+
+static void sweep_folder(int folder, int64_t before)
 {
     DIR *stream = files_stream(folder);
     const struct dirent *entry = NULL;
     while (stream != NULL && (entry = readdir(stream)) != NULL) {
         char target[256];
         if (dir_read_placeholder(folder, entry->d_name, target, sizeof target)) {
-            if (dir_temporary_ours(target))
+            if (is_leftover(target, before))
                 (void)files_unlinkat(folder, entry->d_name, 0);
-        } else if (dir_temporary_ours(entry->d_name)) {
+        } else if (is_leftover(entry->d_name, before)) {
             dir_remove_leftover(folder, entry->d_name);
         }
     }
@@ -163,28 +177,63 @@ static void sweep_folder(int folder)
         (void)closedir(stream);
 }
 
-void dir_sweep(const struct storage_definition *storage)
+/* Returns false if the storage is not available. */
+static bool sweep_storage(const struct storage_definition *storage, int64_t before)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
     ATL_CLOSE_AT_EXIT int images = -1;
     if (dir_open_root(storage, &root, NULL) != ATL_OK)
-        return;
-    sweep_folder(root);
+        return false;
+    sweep_folder(root, before);
     ATL_CLOSE_AT_EXIT int dump = -1;
     if (dir_open_folder(root, storage->dirs[STORAGE_BACKUP], false, &dump, NULL) == ATL_OK)
-        sweep_folder(dump);
+        sweep_folder(dump, before);
     if (dir_open_folder(root, storage->dirs[STORAGE_IMAGES], false, &images, NULL) != ATL_OK)
-        return;
+        return true;
     DIR *stream = files_stream(images);
     const struct dirent *entry = NULL;
     while (stream != NULL && (entry = readdir(stream)) != NULL) {
         ATL_CLOSE_AT_EXIT int folder = -1;
         if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' &&
             dir_open_folder(images, entry->d_name, false, &folder, NULL) == ATL_OK) {
-            sweep_folder(folder);
+            sweep_folder(folder, before);
             dir_protect_folder(folder, false);
         }
     }
     if (stream != NULL)
         (void)closedir(stream);
+    return true;
+}
+
+/* The storages that were away at the start of the agent, such as a share that is mounted late after a power
+ * cut. */
+static struct {
+    pthread_mutex_t lock;
+    struct atl_map away; /* by id; a storage that has been swept since has NULL */
+    struct atl_arena arena;
+    int64_t since;
+} unswept = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+void dir_sweep(const struct storage_definition *storage)
+{
+    const int64_t now = atl_clock_wall_seconds();
+    if (sweep_storage(storage, INT64_MAX))
+        return;
+    (void)pthread_mutex_lock(&unswept.lock);
+    unswept.since = unswept.since ?: now;
+    atl_map_put(&unswept.away, atl_arena_strdup(&unswept.arena, storage->id), &unswept, &unswept.arena);
+    (void)pthread_mutex_unlock(&unswept.lock);
+}
+
+/* Requests may be writing by now, so only the files from before the start count as leftovers. */
+void dir_tidy(const struct storage_definition *storage)
+{
+    (void)pthread_mutex_lock(&unswept.lock);
+    const int64_t before = atl_map_get(&unswept.away, storage->id) != NULL ? unswept.since : 0;
+    (void)pthread_mutex_unlock(&unswept.lock);
+    if (before == 0 || !sweep_storage(storage, before))
+        return;
+    (void)pthread_mutex_lock(&unswept.lock);
+    atl_map_put(&unswept.away, atl_arena_strdup(&unswept.arena, storage->id), NULL, &unswept.arena);
+    (void)pthread_mutex_unlock(&unswept.lock);
 }

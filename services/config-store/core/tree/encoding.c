@@ -10,7 +10,7 @@ static enum atl_code check_file(const char *path, const void *bytes, size_t size
     struct atl_warnings warnings = {.arena = &arena, .file = path};
     if (!atl_file_must_be_utf8(path) || atl_text_is_utf8(bytes, size, &warnings))
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, "content", "%s", warnings.items[0].text);
+    return atl_fail(err, ATL_E_INVALID, "encoding", "%s", warnings.items[0].text);
 }
 
 /* An editor writes a file under another name, and then renames it. */

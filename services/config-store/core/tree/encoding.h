@@ -4,8 +4,8 @@
 
 #include "core/tree/tree.h"
 
-/* Checks the files that a user's transaction writes or renames. Errors: ATL_E_INVALID, with the way to
- * convert. */
+/* Checks the files that a user's transaction writes or renames. Errors: ATL_E_INVALID for "encoding", with
+ * the way to convert. */
 enum atl_code config_txn_check_encoding(const struct config_tree *tree, const struct config_txn *txn,
                                         struct atl_error *err);
 
