@@ -24,11 +24,12 @@ class Case(NamedTuple):
     before: str  # the steps that prepare the guest
     step: str
     after: str = "start, write"
+    in_repair: str = "settled"  # the point at which the repair is killed
 
 
 WRITTEN, WITH_SNAPSHOT = "start, write", "start, write, snapshot, write"
 ROLLBACK = Case("rollback", WITH_SNAPSHOT, "rollback")
-CT_MOVE = Case("move", WRITTEN + ", stop", "move")
+CT_MOVE = Case("move", WRITTEN + ", stop", "move", in_repair="freed")
 # The model has no step for some operations, or no state for their half-done result. These name the test that kills them.
 ROWS: dict[str, Case | str] = {
     "compute_snapshot_operation": Case("snapshot", WRITTEN, "snapshot"),
@@ -44,7 +45,7 @@ ROWS: dict[str, Case | str] = {
     "vm_restore": "component/test_vm_restore.py vm-restore-",
     "compute_ct_copy_operation": CT_MOVE,
     "compute_ct_free_operation": CT_MOVE,
-    "compute_ct_resize_operation": Case("resize", WRITTEN + ", stop", "resize"),
+    "compute_ct_resize_operation": Case("resize", WRITTEN + ", stop", "resize", in_repair="grown"),
     "compute_ct_give_operation": "component/test_ct_lifecycle.py ct-give-",
     "compute_ct_backup_operation": "component/test_ct_backup.py ct-backup-",
     "compute_ct_live_restore_operation": "component/test_ct_restore.py ct-restore-",
@@ -52,18 +53,21 @@ ROWS: dict[str, Case | str] = {
 
 
 class KillsRepairs(World):
-    """Arms the end of the repair behind each point."""
+    """Arms a point of the repair behind each point."""
     killed_repairs = 0
+    repair_point = ""
+    has_point = False
 
     def armed_lines(self, life: Life) -> int:
         file = Path(self.testbed.node(life.node).state_dir, "compute-agent", "crash-at")
         return len(file.read_text().split()) if file.exists() else 0
 
     def arm(self, life: Life, point: str | None) -> None:
-        if point is None and self.armed_lines(life) == 1:  # the worker was killed
+        if self.has_point and self.armed_lines(life) < 2:  # the worker was killed
             self.wait_quiet(life)
             self.killed_repairs += self.armed_lines(life) == 0
-        super().arm(life, point and f"{point}\n{'-'.join(point.split('-')[:2])}-settled")
+        self.has_point = point is not None
+        super().arm(life, point and f"{point}\n{self.repair_point}")
 
     def is_armed(self, life: Life) -> bool:
         return self.armed_lines(life) == 2
@@ -106,13 +110,14 @@ def main() -> int:
     with cluster_with("dir") as storages:
         for kind, case in list_cases():
             world = Vms(storages, False) if kind == "vm" else Containers(storages)
+            world.repair_point = f"{kind}-{case.name}-{case.in_repair}"
             points = [point for point in list_points(f"{kind}-{case.name}-") if re.search("".join(sys.argv[1:]), point)]
             for point in points:
                 steps = [*plan_steps(case.before), Planned(case.step, 0, "kill", point), *plan_steps(case.after)]
                 if failure := live(world, steps):
                     failures.append(f"{point}, step {failure[0]}: {failure[1]}")
             print(f"{kind}-{case.name}: {world.kills} kills, {world.killed_repairs} killed repairs", flush=True)
-            if points and not sys.argv[1:] and not (world.kills and world.killed_repairs):
+            if not sys.argv[1:] and not (world.kills and world.killed_repairs):
                 failures.append(f"{kind}-{case.name}: no worker or no repair was killed")
     print("\n".join(failures))
     return 1 if failures else 0

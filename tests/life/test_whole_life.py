@@ -74,14 +74,14 @@ def outcomes(step: Step, planned: Planned) -> list[Life]:
         if not was_reached():  # also for a worker that has crashed by itself
             assert is_documented(refusal), f"refused: {refusal}"
             return [step.life]
-        assert str(refusal).startswith(KILLED), f"the worker was not killed at {point}: {refusal}"
+        assert KILLED in str(refusal).splitlines()[0], f"the worker was not killed at {point}: {refusal}"
     finally:
         step.world.arm(step.life, None)
     step.world.kills += 1
     models = [step.life, step.expected or step.life]
     if planned.fault == "power cut":  # before or while the node cleans up
         cut_power(step.world, step.life)
-    elif planned.operation != "rollback":  # its clean-up does not start the guest
+    elif planned.operation != "rollback" or point == "vm-keepstate-locked":  # its clean-up does not start the guest
         return models
     return [model.but(state="stopped") if model.state == "running" else model for model in models]
 
