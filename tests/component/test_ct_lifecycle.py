@@ -697,6 +697,7 @@ class Killed(VolumeCase):
                     "ct-restore-committed": ("new", "other:vm-181-disk-0.raw")}
         for point in self.kill(list(expected), lambda: rest.post(
                 LXC, vmid=181, force=1, ostemplate="local:vztmpl/busybox.tar.zst", rootfs="other:0.02", hostname="new")):
+            wait_for("the move of the old volume into the bin", 20, lambda: len(volumes(181)) == 1)
             self.assertEqual((self.config(181)["hostname"], *volumes(181)), expected[point])
 
     def test_a_lock_that_outlives_the_repair_needs_one_command(self) -> None:

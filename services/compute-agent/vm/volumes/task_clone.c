@@ -390,6 +390,7 @@ static enum atl_code undo_clone(struct compute_vm_task *worker, struct compute_v
             code = compute_guest_stop_volume_jobs(&clone->guest, err);
         if (code == ATL_OK && reserved)
             code = compute_vm_free_leftovers(clone, "", true, err);
+        compute_crash_at_step(worker->task, "vm-clone-settled");
         if (code == ATL_OK && reserved)
             code = compute_guest_delete_file(&clone->guest, err);
     } while ((code == ATL_E_UNAVAILABLE || code == ATL_E_CONFLICT) && atl_wait_pause(&wait));
