@@ -150,7 +150,7 @@ class BackupStorages(NodeCase):
         for process in waiting:
             self.addCleanup(process.kill)
         wait_for("a connection", 20, lambda: "ESTAB" in self.env.run("ss", "-Htn", "dport = 18008").stdout)
-        self.assertIn("local", [row["storage"] for row in rest.get(self.env.path("storage")) if row["active"]])
+        self.assertIn("silent", [row["storage"] for row in rest.get(self.env.path("storage"))])
         self.assertNotIn(0, [process.wait(60) for process in waiting])
         self.assertFalse(rest.get(self.env.path("storage", "silent", "status"))["active"])
         self.assertNotEqual(subprocess.run(command, stderr=subprocess.DEVNULL, timeout=5).returncode, 0)  # it is known now

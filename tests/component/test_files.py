@@ -221,8 +221,8 @@ class Files(unittest.TestCase):
             self.assertRegex(put.stderr, "vm.txt:1: .*not UTF-8.*iconv")
             raw = self.atoll("store", "transact", "--operation", f"kind=put,path={self.vm},content={content.hex()}", code=2)
             self.assertRegex(raw.stderr, "700.conf:1: .*not UTF-8.*iconv")
-            self.plant("priv/own.cfg", content)
-            self.plant("own.txt", content)
+            self.plant(f"priv/own{len(content)}.cfg", content)
+            self.plant(f"own{len(content)}.txt", content)
         self.assertEqual(self.show(self.vm), "cores: 1\n")
 
     def test_lists_may_be_arrays_and_hold_blanks(self) -> None:

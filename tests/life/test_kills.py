@@ -13,8 +13,9 @@ from model import Life
 from story import cluster_with
 from support.crash_points import find_points
 from support.paths import TOP
+from support.wait import wait_for_api
 from test_whole_life import Planned, live
-from world import CtWorld, VmWorld, World
+from world import LIMIT_S, CtWorld, VmWorld, World
 
 AGENT = Path(TOP, "services", "compute-agent")
 
@@ -64,6 +65,9 @@ class KillsRepairs(World):
 
     def arm(self, life: Life, point: str | None) -> None:
         if self.has_point and self.armed_lines(life) < 2:  # the worker was killed
+            guests = f"/nodes/{self.name(life.node)}/{self.kind}"  # a clone has a lock of its own
+            wait_for_api("the repairs", LIMIT_S, lambda: all(
+                row.get("lock", "suspended") == "suspended" for row in self.rest(life).get(guests)), 0.1)
             self.wait_quiet(life)
             self.killed_repairs += self.armed_lines(life) == 0
         self.has_point = point is not None

@@ -6,7 +6,7 @@
 
 #include "pure/formats/utf8.h"
 
-/* Of the characters that only format, these belong to ordinary words and emoji. */
+/* Returns whether a formatting character is a normal part of words or emoji. */
 static bool is_joiner(int32_t code)
 {
     return code == 0x200c || code == 0x200d || (code >= 0xe0020 && code <= 0xe007f);
