@@ -151,7 +151,7 @@ class FirstDay(unittest.TestCase):
         page.click(".tree a", "alpine-101")
         page.press("More", ".head")
         page.press("Delete")
-        page.agree("Delete", "alpine-101")
+        page.agree("Delete")
         page.wait("the container to go", lambda: self.env.rest.get(self.env.path("lxc")) == [])
 
     def test_ten_tasks(self) -> None:

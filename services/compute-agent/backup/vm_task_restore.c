@@ -316,7 +316,7 @@ static bool can_keep_writes(struct compute_vm_task *worker)
     return true;
 }
 
-/* From here on, no failure removes the guest or its volumes. */
+/* From here on, no failure removes the guest or its volumes, unless a new guest cannot even start. */
 static enum atl_code keep_guest(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct restore_task *task = (const void *)worker;
@@ -327,14 +327,30 @@ static enum atl_code keep_guest(struct compute_vm_task *worker, struct atl_error
     return ATL_OK;
 }
 
+/* Returns the present file with its identity, for the note with which settle_restore() undoes a restore. */
+static const char *describe_previous(struct compute_vm_task *worker)
+{
+    ATL_BUF_AT_EXIT struct atl_buf previous = {0};
+    compute_file_write(&worker->file, &previous);
+    return atl_arena_strdup(&worker->arena,
+                            atl_guest_identity_write(previous.data, compute_guest_identity(&worker->guest),
+                                                     worker->spec->vmid, &worker->arena));
+}
+
 static enum atl_code restore_keeping(struct compute_vm_mover *mover, struct compute_vm_live_drives *drives,
                                      struct atl_error *err)
 {
     struct compute_vm_task *worker = mover->worker;
     if (drives->overlay_count > 0)
         return atl_fail(err, ATL_E_STATE, NULL, "a storage no longer offers qcow2; try again");
+    const char *previous =
+        is_new_guest(worker) && !worker->spec->restore->resumes ? describe_previous(worker) : NULL;
     drives->before_start = keep_guest;
-    ATL_TRY(compute_vm_restore_live(mover, drives, err));
+    const enum atl_code code = compute_vm_restore_live(mover, drives, err);
+    if (code != ATL_OK && previous != NULL &&
+        !worker->may_have_run) /* a guest that never ran has nothing to keep */
+        (void)write_durable_note(worker, "previous", previous, NULL);
+    ATL_TRY(code);
     compute_crash_at_step(worker->task, "vm-restore-pulled");
     ATL_TRY(compute_vm_read_config(worker, err));
     worker->file.main->state->unfinished_restore = worker->file.main->unfinished_drives = NULL;
@@ -386,11 +402,7 @@ static enum atl_code restore_running(struct compute_vm_mover *mover,
                                      const struct compute_vm_live_drives *drives, struct atl_error *err)
 {
     struct compute_vm_task *worker = mover->worker;
-    ATL_BUF_AT_EXIT struct atl_buf previous = {0};
-    compute_file_write(&worker->file, &previous);
-    const char *text = atl_guest_identity_write(previous.data, compute_guest_identity(&worker->guest),
-                                                worker->spec->vmid, &worker->arena);
-    ATL_TRY(write_durable_note(worker, "previous", text, err));
+    ATL_TRY(write_durable_note(worker, "previous", describe_previous(worker), err));
     ATL_TRY(replace_config(worker, NULL, err));
     ATL_TRY(compute_vm_restore_live(mover, drives, err));
     return write_durable_note(worker, "complete", "1", err);

@@ -40,6 +40,7 @@ struct compute_vm_task {
     const Atoll__Guest__V1__Journal
         *journal;                          /* replaces the notes while another node's operation is settled */
     const struct compute_backing *backing; /* for the start of a live restore */
+    bool may_have_run; /* this worker has started the guest, or does not know how its start has ended */
 };
 
 #define COMPUTE_VM_TASK_AT_EXIT ATL_CLEANUP(compute_vm_task_done)

@@ -172,14 +172,14 @@ static enum atl_code start_and_plug(struct compute_vm_task *worker, const struct
     const Atoll__Network__V1__PortsRequest *ports = compute_vm_task_ports(worker, config, NULL);
     const bool stays_paused =
         worker->memory != NULL || worker->starts_paused || (config->has_freeze && config->freeze);
-    if (worker->memory != NULL)
-        ATL_TRY(compute_vm_hooks.restore_memory(worker, machine, err));
-    else
-        ATL_TRY(worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
-                                      stays_paused || ports->n_nic > 0, err));
-    if (ports->n_nic == 0)
-        return ATL_OK;
-    enum atl_code code = compute_ports_plug(worker->task, ports, err);
+    enum atl_code code = worker->memory != NULL
+                             ? compute_vm_hooks.restore_memory(worker, machine, err)
+                             : worker->driver->start(worker->hypervisor, worker->spec->vmid, xml,
+                                                     stays_paused || ports->n_nic > 0, err);
+    worker->may_have_run |= code == ATL_OK || code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE;
+    if (code != ATL_OK || ports->n_nic == 0)
+        return code;
+    code = compute_ports_plug(worker->task, ports, err);
     if (code == ATL_OK && !stays_paused)
         code = worker->driver->resume(worker->hypervisor, worker->spec->vmid, err);
     if (code != ATL_OK) /* report the first failure */

@@ -185,12 +185,14 @@ static bool is_unsaved_mount(const struct site_device *device)
     return device->kind == SITE_DISK && device->is_left_out && atl_text_begins(device->key, "mp");
 }
 
-const char *site_devices_find_stayed(const struct site_devices *present, const struct site_devices *originals)
+const char *site_devices_find_stayed(const struct site_devices *present, const struct site_devices *originals,
+                                     struct atl_arena *arena)
 {
     for (size_t i = 0; originals != NULL && i < originals->count; i++) {
         const struct site_device *original = &originals->items[i];
         const struct site_device *old = ATL_FIND(present->items, present->count, key, original->key);
-        if (is_unsaved_mount(original) && old != NULL && old->kind == SITE_DISK && !old->is_left_out)
+        if (is_unsaved_mount(original) && old != NULL && old->kind == SITE_DISK && !old->is_left_out &&
+            site_devices_find_unused(present, site_device_volume(original, arena), arena) == NULL)
             return old->key;
     }
     return NULL;

@@ -55,10 +55,10 @@ const char *site_devices_find_lost(const struct site_devices *present, const str
 void site_devices_mark_unsaved(struct site_devices *devices, struct atl_arena *arena);
 /*
  * Returns the key of a mount point whose files never reached the other site, and which a restore would
- * overwrite; or NULL. originals may be NULL.
+ * overwrite; or NULL. A volume that an interrupted run has made unused is safe. originals may be NULL.
  */
-const char *site_devices_find_stayed(const struct site_devices *present,
-                                     const struct site_devices *originals);
+const char *site_devices_find_stayed(const struct site_devices *present, const struct site_devices *originals,
+                                     struct atl_arena *arena);
 
 /*
  * Returns the left-out mount points that a container gets back after a restore of `next`. An

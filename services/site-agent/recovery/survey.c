@@ -341,7 +341,7 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
     const struct site_devices old = site_devices_read(target->type, &settings.all, run->call->arena);
     const char *lost = site_guest_is_vm(target)
                            ? site_devices_find_lost(&old, &guest_run->devices)
-                           : site_devices_find_stayed(&old, guest_run->mapping.originals);
+                           : site_devices_find_stayed(&old, guest_run->mapping.originals, run->call->arena);
     const Atoll__Storage__V1__ContentRow *newest =
         survey->from == NULL ? find_backup(survey, guest_run, 0) : NULL;
     const struct site_occupant occupant = {.type = target->type,

@@ -224,11 +224,11 @@ static void a_volume_outside_the_backup_is_noticed(void **)
     for (size_t i = 0; i < devices.count; i++)
         assert_int_equal(devices.items[i].is_left_out,
                          site_list_has("mp1,mp2,unused0", devices.items[i].key));
-    assert_null(site_devices_find_stayed(&present, &stored));
+    assert_null(site_devices_find_stayed(&present, &stored, &arena));
 
     site_devices_mark_unsaved(&devices, &arena);
     stored = site_devices_from_text("lxc", site_devices_to_text(&devices, &arena), &arena);
-    assert_string_equal(site_devices_find_stayed(&present, &stored), "mp0");
+    assert_string_equal(site_devices_find_stayed(&present, &stored, &arena), "mp0");
 }
 
 static void a_port_counts_if_others_can_reach_it(void **)
