@@ -54,7 +54,7 @@ class Restores(VmCase):
     def assert_unfinished(self, vmid: int, archive: str) -> None:
         config = self.config(vmid)
         self.assertEqual((config["lock"], config["unfinished-restore"]), ("restore", archive))
-        wait_for("the guest to stop", 60, lambda: self.status(vmid) == "stopped", 0.2)
+        wait_for_api("the guest to stop", 60, lambda: self.status(vmid) == "stopped", 0.2)
         self.fails("locked (restore)", "qemu", vmid, "status", "start")
         self.fails("is unfinished", "qemu", vmid, "status", "start", skiplock=1)
         self.wait_for_tasks()
