@@ -26,7 +26,7 @@ def read_constant(reference: str) -> int:
     paths = [path for path in sources() if f"/{path}".endswith(f"/{ending}")]
     if len(paths) != 1:
         raise ManualError(f"{BINDINGS.name}: {len(paths)} files end with {ending}")
-    pattern = name if "(" in name else rf"(?:\b{name} = |#define {name} +)([^,}}/;\n]+)"
+    pattern = name if "(" in name else rf"(?:\b{name} =\s+|#define {name} +)([^,}}/;\n]+)"
     found = re.search(pattern, (TOP / paths[0]).read_text("utf-8"), flags=re.S)
     try:
         return evaluate(found[1] if found else "")
