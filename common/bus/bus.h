@@ -43,6 +43,7 @@ struct atl_principal {
     const char *user;    /* "admin@pve"; NULL: the service itself calls */
     const char *token;   /* token id, or NULL */
     const char *task;    /* UPID of the calling task, or NULL */
+    const char *action;  /* tag of the action that the call is a part of, or NULL */
     uint64_t session;    /* the id that a logout ends; 0 without a ticket */
 };
 
@@ -76,6 +77,8 @@ struct atl_guard {
     bool (*frozen)(void *self);
     /* A request waits for a newer cache. May be NULL. */
     void (*catch_up)(void *self);
+    /* Gives the items of a preview their identities, and the preview its digest. May be NULL. */
+    void (*identify)(void *self, ProtobufCMessage *preview, struct atl_arena *arena);
 };
 
 struct atl_bus_options {
@@ -234,12 +237,13 @@ struct atl_call_options {
     atl_ns deadline;          /* relative; 0: the method's default; limited by the deadline of `parent` */
     const uint8_t *assertion; /* the user's assertion; NULL: the service calls on its own behalf */
     size_t assertion_size;
-    struct atl_request *parent; /* inherit its assertion, deadline, trace id and cancellation; or NULL */
+    struct atl_request *parent; /* inherit its assertion, deadline, action and cancellation; or NULL */
     struct atl_revision min_revision;
     const uint8_t *request_id; /* for a retry; NULL: a new one */
     const char *service;       /* NULL: rpc->service->server */
     const char *node;          /* a node name or ATL_ANY_NODE; NULL: this node */
     const char *task;          /* UPID when a task calls, or NULL */
+    const char *action;        /* a tag (pure/base/action.h); NULL: that of the parent, or of this worker */
     /* Only for atl_bus_call_wait(): receives each warning of the reply. May be NULL. */
     void (*on_warning)(const char *text, void *user);
     void *warning_user;

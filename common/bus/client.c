@@ -5,6 +5,7 @@
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
 #include "bus/packed.h"
+#include "io/current_task.h"
 #include "pure/base/reason.h"
 #include "pure/codec/newer.h"
 
@@ -246,7 +247,7 @@ static void fill_request(struct atl_call *call, atl_bus_header *header, Atoll__B
     pb_bus_header_set_method(header, call->rpc->name);
     pb_bus_header_set_sent_at_ns(header, atl_clock_boot());
     pb_bus_header_set_remaining_ns(header, call->deadline - atl_clock_monotonic());
-    pb_bus_header_set_trace_id(header, call->trace, ATL_REQUEST_ID_SIZE);
+    header->action = call->action[0] != '\0' ? call->action : NULL;
     if (call->assertion_size > 0)
         pb_bus_header_set_assertion(header, call->assertion, call->assertion_size);
     header->on_behalf_task = call->task;
@@ -318,8 +319,6 @@ static void attach_to_parent(struct atl_call *call, struct atl_request *parent)
     if (parent->children != NULL)
         parent->children->previous_child = call;
     parent->children = call;
-    if (parent->header->trace_id.len == ATL_REQUEST_ID_SIZE)
-        memcpy(call->trace, parent->header->trace_id.data, ATL_REQUEST_ID_SIZE);
     if (parent->deadline < call->deadline)
         call->deadline = parent->deadline;
 }
@@ -344,6 +343,8 @@ static void apply_options(struct atl_call *call, const struct atl_call_options *
     }
     if (task != NULL)
         call->task = atl_strdup(task);
+    const char *inherited = options->parent != NULL ? options->parent->principal.action : NULL;
+    (void)atl_copy(call->action, sizeof call->action, options->action ?: inherited ?: atl_current_action() ?: "");
 }
 
 static void find_peer(struct atl_call *call, const struct atl_call_options *options)
@@ -376,7 +377,6 @@ static struct atl_call *start_call(struct atl_bus *bus, const struct atl_rpc *rp
         memcpy(call->node.id, options->request_id, ATL_REQUEST_ID_SIZE);
     else
         atl_bus_new_id(bus, call->node.id);
-    memcpy(call->trace, call->node.id, ATL_REQUEST_ID_SIZE);
     atl_ns now = atl_clock_monotonic();
     atl_ns span = options->deadline > 0 ? options->deadline : rpc->deadline_ms * ATL_MS;
     call->deadline = now + span;

@@ -8,6 +8,7 @@
 #include "atoll/bus/v1/service.atl.h"
 #include "bus/bus.h"
 #include "bus/directory.h"
+#include "pure/base/action.h"
 #include "pure/codec/codec.h"
 
 constexpr int ATL_BUS_VERSION = 1;
@@ -279,7 +280,7 @@ struct atl_call {
     uint8_t *assertion;
     size_t assertion_size;
     char *task;
-    uint8_t trace[ATL_REQUEST_ID_SIZE];
+    char action[ATL_ACTION_TAG_SIZE];
     struct atl_revision min_revision;
     atl_ns deadline; /* monotonic */
     struct atl_timer *timer;

@@ -11,6 +11,7 @@
 #include "io/log.h"
 #include "pure/codec/codec_rows.h"
 #include "pure/codec/newer.h"
+#include "pure/codec/pack.h"
 #include "pure/codec/preview.h"
 
 /* --- answering --- */
@@ -199,9 +200,22 @@ static enum atl_code send_output(struct atl_request *request, const ProtobufCMes
     return ATL_OK;
 }
 
+/* Returns a copy of the preview with the identities of its items, and with its digest. */
+static const ProtobufCMessage *seal_preview(const struct atl_request *request,
+                                            const ProtobufCMessage *preview)
+{
+    const struct atl_guard *guard = &request->port->bus->guard;
+    ProtobufCMessage *sealed = atl_repack(preview, request->method->rpc->output, request->arena);
+    if (guard->identify != NULL)
+        guard->identify(guard->self, sealed, request->arena);
+    return sealed;
+}
+
 enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMessage *output)
 {
     atl_assert(output->descriptor == request->method->rpc->output->descriptor);
+    if (atl_rpc_is_preview(request->method->rpc))
+        output = seal_preview(request, output);
     ATL_BUF_AT_EXIT struct atl_buf rows = {0};
     return send_output(request, atl_rows_pack(request->method->rpc->output, output, &rows) ? NULL : output,
                        &rows);
@@ -222,7 +236,7 @@ void atl_request_fail(struct atl_request *request, const struct atl_error *error
             : NULL;
     if (refusal != NULL) {
         atl_request_explain(request, error->text, error->coding);
-        send_payload(request, &refusal->base, protobuf_c_message_get_packed_size(&refusal->base), NULL);
+        (void)atl_request_reply(request, &refusal->base);
         return;
     }
 
@@ -372,9 +386,12 @@ static enum atl_code authorize_request(struct atl_request *request, struct atl_e
     const struct atl_bus *bus = request->port->bus;
     const struct atl_rpc *rpc = request->method->rpc;
     const ProtobufCBinaryData *assertion = &request->header->assertion;
-    struct atl_principal principal = {.service = request->port->caller,
-                                      .node = request->port->node,
-                                      .task = request->header->on_behalf_task};
+    struct atl_action action;
+    struct atl_principal principal = {
+        .service = request->port->caller,
+        .action = atl_action_from_tag(request->header->action, &action) ? request->header->action : NULL,
+        .node = request->port->node,
+        .task = request->header->on_behalf_task};
     bool is_listed_caller = is_listed(rpc->callers, request->port->caller);
     bool world = rpc->perm != NULL && rpc->perm->world && bus->guard.admit == NULL;
     /*

@@ -2,8 +2,8 @@ pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 atl_core(atl_pure
-  base/arena.c base/base.c base/buf.c base/coded.c base/drain.c base/error.c base/foreign.c base/map.c base/nul_list.c
-  base/number.c base/reason.c base/revision.c base/throttle.c base/upid.c
+  base/action.c base/arena.c base/base.c base/buf.c base/coded.c base/drain.c base/error.c base/foreign.c base/map.c
+  base/nul_list.c base/number.c base/reason.c base/revision.c base/throttle.c base/upid.c
   formats/calendar.c formats/format.c formats/format_net.c formats/ip.c formats/json_read.c formats/json_strict.c formats/letters.c
   formats/lines.c formats/lines_decode.c formats/pattern.c formats/resolver.c formats/ssh_keys.c formats/stored_format.c
   formats/url.c formats/utf8.c formats/warnings.c formats/xml.c
@@ -20,7 +20,7 @@ atl_core(atl_pure
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 atl_core(atl_identity access/roles.c access/acl.c access/acl_text.c access/acl_check.c access/assertion.c access/ticket.c
   access/logouts.c formats/base64.c formats/digest.c access/retired.c config/collection.c config/collection_change.c
-  guest/former_guest.c access/isolate.c access/leader.c access/seats.c access/site_proof.c LIBS atl_pure atl_proto
+  codec/preview_digest.c guest/former_guest.c access/isolate.c access/leader.c access/seats.c access/site_proof.c LIBS atl_pure atl_proto
   PkgConfig::CRYPTO)
 
 atl_core(atl_ties guest/ties.c LIBS atl_identity atl_pure atl_proto)

@@ -202,7 +202,9 @@ static void add_call(const struct call *wanted, const ProtobufCMessage *input)
     pb_bus_oneshot_call_set_node(&call->message, options->node);
     pb_bus_oneshot_call_set_run_dir(&call->message, options->run_dir);
     pb_bus_oneshot_call_set_state_dir(&call->message, options->state_dir);
-    call->message.assertion = atl_txn_author_of(call->request).assertion;
+    const struct atl_txn_author author = atl_txn_author_of(call->request);
+    pb_bus_oneshot_call_set_action(&call->message, author.action);
+    call->message.assertion = author.assertion;
     call->message.has_assertion = call->message.assertion.len > 0;
     if (options->grant != NULL)
         options->grant(call->request, &call->message, options->user);

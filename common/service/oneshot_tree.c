@@ -164,8 +164,10 @@ enum atl_code atl_oneshot_commit(struct atl_oneshot *call, const struct atl_txn 
     atl_assert(call->rpc == NULL || !atl_rpc_is_preview(call->rpc));
     struct atl_revision revision;
     ATL_TRY(open_bus(call, err));
-    const struct atl_txn_author author = {.assertion = call->request != NULL ? call->request->assertion
-                                                                             : (ProtobufCBinaryData){0}};
+    const struct atl_txn_author author =
+        call->request != NULL
+            ? (struct atl_txn_author){.assertion = call->request->assertion, .action = call->request->action}
+            : (struct atl_txn_author){};
     enum atl_code code = atl_txn_send_wait_as(call->bus, author, txn, CALL_TIMEOUT, &revision, err);
     call->lost_race = code == ATL_E_CONFLICT;
     return code;

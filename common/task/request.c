@@ -36,6 +36,7 @@ enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *re
         return atl_fail(err, ATL_E_UNIMPLEMENTED, "preview",
                         "a request with these parameters has no preview");
     start.request_id = atl_request_id(request);
+    start.action = atl_request_principal(request)->action;
     if (start.user == NULL)
         start.user = choose_task_user(tasks, request);
     return atl_task_start(tasks, &start, ret_upid, err);

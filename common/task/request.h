@@ -7,7 +7,8 @@
 /* Returns the caller as the owner of a task: "ann@pve", "ann@pve!ci" for a token, root@pam for a service. */
 const char *atl_task_owner(struct atl_request *request);
 
-/* Like atl_task_start(). The request supplies the request id, and the user if start.user is NULL. */
+/* Like atl_task_start(). The request supplies the request id, the action, and the user if start.user is NULL.
+ */
 enum atl_code atl_task_start_for(struct atl_tasks *tasks, struct atl_request *request,
                                  struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
                                  struct atl_error *err);

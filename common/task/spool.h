@@ -46,6 +46,8 @@ const char *atl_spool_name(const char *path);
 /* secret_specs is that of struct atl_tasks_options. A failure leaves no folder. Errors: ATL_E_IO. */
 enum atl_code atl_spool_create(const struct atl_message *const *secret_specs, const char *dir,
                                const struct atl_task_start *start, struct atl_error *err);
+/* Makes the action of the task that of this process. */
+void atl_spool_adopt_action(const char *dir);
 /* The clean-up after a killed worker reads the specification later, but needs no secret. */
 void atl_spool_erase_secrets(const char *dir);
 

@@ -5,9 +5,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "io/current_task.h"
 #include "pure/codec/codec.h"
 #include "pure/codec/pack.h"
 #include "task/spool.h"
+
+#define ACTION_LINE "\naction "
 
 static void format_hex(char *to, const uint8_t *bytes, size_t size)
 {
@@ -37,13 +40,15 @@ static enum atl_code write_public_spec(const struct atl_message *const *secret_s
 enum atl_code atl_spool_create(const struct atl_message *const *secret_specs, const char *dir,
                                const struct atl_task_start *start, struct atl_error *err)
 {
-    char about[64] = "version 1\nrequest ";
+    char about[128] = "version 1\nrequest ";
     if (mkdir(dir, 0750) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", dir, strerror(errno));
     size_t size = protobuf_c_message_get_packed_size(start->spec);
     ATL_FREE_AT_EXIT uint8_t *packed = atl_alloc0(size + 1);
     (void)protobuf_c_message_pack(start->spec, packed);
     format_hex(about + strlen(about), start->request_id, ATL_REQUEST_ID_SIZE);
+    if (start->action != NULL)
+        (void)snprintf(about + strlen(about), sizeof about - strlen(about), ACTION_LINE "%s", start->action);
     enum atl_code code = atl_spool_write(dir, "spec", packed, size, 0600, err);
     if (code == ATL_OK)
         code = write_public_spec(secret_specs, dir, start->spec, packed, err);
@@ -52,6 +57,15 @@ enum atl_code atl_spool_create(const struct atl_message *const *secret_specs, co
     if (code != ATL_OK)
         atl_spool_remove(dir);
     return code;
+}
+
+void atl_spool_adopt_action(const char *dir)
+{
+    constexpr int ABOUT_BYTES_MAX = 256;
+    ATL_BUF_AT_EXIT struct atl_buf about = {};
+    const char *line =
+        atl_spool_read(dir, "about", ABOUT_BYTES_MAX, &about) ? strstr(about.data ?: "", ACTION_LINE) : NULL;
+    atl_current_action_set(line != NULL ? line + strlen(ACTION_LINE) : NULL);
 }
 
 void atl_spool_erase_secrets(const char *dir)

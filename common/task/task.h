@@ -7,7 +7,7 @@
  *
  * The spool folder STATE/tasks/SERVICE/UPID/ contains:
  *   spec    the packed input message (0600, because it may hold secrets)
- *   about   text: request id and spool version
+ *   about   text: spool version, request id, and the tag of its action
  *   log     append-only lines; the last is "TASK OK", "TASK WARNINGS: n" or "TASK ERROR: ..."
  *   status  text, replaced atomically: state, pid, pstart, progress, end, outcome
  *   errors  one line "PARAMETER TEXT" for each parameter that the task has refused
@@ -109,6 +109,7 @@ struct atl_task_start {
     const char *user; /* "root@pam" */
     const ProtobufCMessage *spec;
     const uint8_t *request_id; /* ATL_REQUEST_ID_SIZE bytes; the same id returns the same UPID */
+    const char *action;        /* the tag that its calls carry (pure/base/action.h), or NULL */
 };
 
 /*

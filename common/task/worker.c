@@ -483,6 +483,7 @@ int atl_task_main(int argc, char **argv, const struct atl_task_type *types, size
     (void)atl_copy(task.info.upid, sizeof task.info.upid, atl_spool_name(task.dir));
     enum atl_code code = atl_upid_from_text(task.info.upid, &task.info.parts, &err);
     atl_current_task_set(task.info.upid);
+    atl_spool_adopt_action(task.dir);
     set_signals();
     task.info.state = ATL_TASK_RUNNING;
     task.info.pid = getpid();

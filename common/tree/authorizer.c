@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/preview/v1/preview.msg.h"
 #include "atoll/store/v1/identity.pb-c.h"
 #include "io/loop.h"
 #include "pure/access/assertion.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/codec/preview.h"
 
 constexpr int NODES_MAX = 64;
 constexpr int KEYS_PER_NODE = 4;
@@ -374,6 +377,26 @@ static bool is_listed(const char *const *names, const char *name)
     return false;
 }
 
+/* Services discard only their own temporary guests, also when they act for a user. So only clients are
+ * checked. */
+static enum atl_code check_for_good(const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                    const char *caller, struct atl_subject *subject, struct atl_arena *arena,
+                                    struct atl_error *err)
+{
+    static const char *const objects[][2] = {
+        {"storage", "/storage"}, {"store", "/datastore"}, {"vmid", "/vms"}};
+    if (rpc->verb == ATL_GET || (strcmp(caller, "api-gateway") != 0 && strcmp(caller, "cli") != 0) ||
+        !atl_text_is(atl_message_text(rpc->input, input, "for-good", arena), "1"))
+        return ATL_OK;
+    for (size_t i = 0; i < ATL_COUNT(objects); i++) {
+        const char *name = atl_message_text(rpc->input, input, objects[i][0], arena);
+        if (name != NULL)
+            return atl_subject_need_destroy(subject, atl_arena_format(arena, "%s/%s", objects[i][1], name),
+                                            "for-good", err);
+    }
+    return atl_subject_need_destroy(subject, "/", "for-good", err);
+}
+
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */
 static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *input,
                                        const uint8_t *assertion, size_t assertion_size,
@@ -393,7 +416,8 @@ static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, co
         return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (API tokens may not call this)");
     if (rpc->perm == NULL && is_listed(rpc->callers, principal->service))
         return ATL_OK; /* an internal method that a listed service calls for a user */
-    return atl_perm_check(rpc->perm, rpc->input, input, subject, arena, err);
+    ATL_TRY(atl_perm_check(rpc->perm, rpc->input, input, subject, arena, err));
+    return check_for_good(rpc, input, principal->service, subject, arena, err);
 }
 
 static struct atl_revision get_revision(void *self)
@@ -417,13 +441,58 @@ static void catch_up(void *self)
         atl_tree_cache_catch_up(authorizer->tree_cache);
 }
 
+static const char *find_guest_identity(const struct atl_authorizer *authorizer, uint32_t vmid,
+                                       struct atl_arena *arena)
+{
+    for (size_t i = 0; authorizer->tree_cache != NULL && i < 2 * authorizer->node_count; i++) {
+        const struct atl_file *file = atl_tree_cache_get(
+            authorizer->tree_cache,
+            atl_arena_format(arena, "nodes/%s/%s/%" PRIu32 ".conf", authorizer->nodes[i / 2].node,
+                             i % 2 == 0 ? "qemu-server" : "lxc", vmid));
+        if (file != NULL)
+            return atl_guest_identity_read(file->bytes, file->size, vmid, arena);
+    }
+    return NULL;
+}
+
+/* The name and the time of a backup already tell it from any other. */
+static void identify_items(const struct atl_authorizer *authorizer, Atoll__Preview__V1__Item **items,
+                           size_t count, struct atl_arena *arena)
+{
+    const Atoll__Preview__V1__Item *known = NULL;
+    for (size_t i = 0; i < count; i++) {
+        Atoll__Preview__V1__Item *item = items[i];
+        if (item->identity != NULL || strcmp(item->code, "backup") == 0)
+            continue;
+        if (strcmp(item->code, "user") == 0) {
+            item->identity =
+                atl_arena_format(arena, "%016" PRIx64, atl_acl_stamp(authorizer->acl, item->name));
+        } else if (item->vmid != 0) {
+            const bool is_known = known != NULL && known->vmid == item->vmid;
+            pb_preview_item_set_identity(item, is_known ? known->identity
+                                                        : find_guest_identity(authorizer, item->vmid, arena));
+            known = item;
+        }
+    }
+}
+
+static void identify_preview(void *self, ProtobufCMessage *message, struct atl_arena *arena)
+{
+    Atoll__Preview__V1__Preview *preview = (void *)message;
+    identify_items(self, preview->lost, preview->n_lost, arena);
+    identify_items(self, preview->recoverable, preview->n_recoverable, arena);
+    identify_items(self, preview->changes, preview->n_changes, arena);
+    atl_preview_seal(preview, arena);
+}
+
 struct atl_guard atl_authorizer_guard(struct atl_authorizer *authorizer)
 {
     return (struct atl_guard){.self = authorizer,
                               .admit = authorize_request,
                               .revision = get_revision,
                               .frozen = is_frozen,
-                              .catch_up = catch_up};
+                              .catch_up = catch_up,
+                              .identify = identify_preview};
 }
 
 enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer, const struct atl_principal *principal,
@@ -435,6 +504,17 @@ enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer, const st
     ATL_TRY(find_subject(authorizer, principal->user, principal->token, &subject, err));
     *ret_subject = *subject;
     return ATL_OK;
+}
+
+enum atl_code atl_authorizer_require_destroy(struct atl_authorizer *authorizer,
+                                             const struct atl_principal *principal, const char *path,
+                                             const char *what, struct atl_error *err)
+{
+    if (principal->user == NULL)
+        return ATL_OK;
+    struct atl_subject *subject = NULL;
+    ATL_TRY(find_subject(authorizer, principal->user, principal->token, &subject, err));
+    return atl_subject_need_destroy(subject, path, what, err);
 }
 
 enum atl_code atl_authorizer_require(struct atl_authorizer *authorizer, const struct atl_principal *principal,

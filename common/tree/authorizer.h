@@ -64,5 +64,9 @@ enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer, const st
  */
 enum atl_code atl_authorizer_require(struct atl_authorizer *authorizer, const struct atl_principal *principal,
                                      const char *path, const char *const *any, struct atl_error *err);
+/* The same for Data.Destroy. `what` names the parameter or the operation that needs it. */
+enum atl_code atl_authorizer_require_destroy(struct atl_authorizer *authorizer,
+                                             const struct atl_principal *principal, const char *path,
+                                             const char *what, struct atl_error *err);
 
 #endif

@@ -1,9 +1,12 @@
 /* The records of the bin in the tree; see bin.h. */
 #include "tree/bin.h"
 
+#include "atoll/bin/v1/record.msg.h"
 #include "atoll/store/v1/store.msg.h"
+#include "io/random.h"
 #include "pure/base/array.h"
 #include "pure/codec/pack.h"
+#include "pure/config/cluster_options.h"
 
 struct bin_reader {
     struct atl_bin bin;
@@ -24,6 +27,28 @@ struct atl_bin atl_bin_from_cache(const struct atl_tree_cache *cache, struct atl
     struct bin_reader reader = {.arena = arena};
     atl_tree_cache_each(cache, ATL_BIN_FOLDER, add_record, &reader);
     return reader.bin;
+}
+
+uint32_t atl_bin_days_from_cache(const struct atl_tree_cache *cache)
+{
+    const struct atl_file *options = atl_tree_cache_get(cache, "datacenter.cfg");
+    return atl_cluster_bin_days(options != NULL ? options->bytes : NULL);
+}
+
+Atoll__Bin__V1__Record *atl_bin_new_record(struct atl_bin_origin origin, struct atl_arena *arena)
+{
+    uint32_t random = 0;
+    atl_random_bytes_or_abort(&random, sizeof random);
+    auto record = pb_bin_record_new(arena);
+    record->id = atl_bin_make_id(origin.vmid, random, arena);
+    atl_bin_set_state(record, ATL_BIN_KEPT);
+    pb_bin_record_set_type(record, origin.type);
+    record->vmid = origin.vmid;
+    pb_bin_record_set_node(record, origin.node);
+    record->time = atl_clock_wall_seconds();
+    record->expires = atl_bin_expiry(record->time, origin.days);
+    pb_bin_record_set_deletion(record, origin.task);
+    return record;
 }
 
 enum atl_code atl_bin_list_wait(struct atl_bus *bus, struct atl_arena *arena, struct atl_bin *ret_bin,

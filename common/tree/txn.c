@@ -110,6 +110,7 @@ struct send_op {
     size_t size;
     struct atl_buf assertion;
     char *task;
+    char *action;
     uint8_t request_id[ATL_REQUEST_ID_SIZE];
     atl_ns ends;
     atl_ns refused_at; /* time of the first "no quorum" reply; 0: none */
@@ -134,6 +135,7 @@ static void finish_send(void *user)
     free(op->packed);
     atl_buf_done(&op->assertion);
     free(op->task);
+    free(op->action);
     free(op);
 }
 
@@ -180,6 +182,7 @@ static void try_send(void *user)
                                        .assertion = (const uint8_t *)op->assertion.data,
                                        .assertion_size = op->assertion.length,
                                        .task = op->task ?: atl_current_task(),
+                                       .action = op->action,
                                        .request_id = op->request_id};
     (void)atl_bus_call_packed(op->bus, &atl_rpc_store_v1_Store_Txn, op->packed, op->size, &options, on_reply,
                               op); /* never cancelled; ends at its deadline */
@@ -193,6 +196,7 @@ struct atl_txn_author atl_txn_author_of(const struct atl_request *request)
     /* protobuf-c's bytes are not const */
     author.assertion.data = (uint8_t *)(uintptr_t)atl_request_assertion(request, &author.assertion.len);
     author.task = atl_request_principal(request)->task;
+    author.action = atl_request_principal(request)->action;
     return author;
 }
 
@@ -209,6 +213,7 @@ void atl_txn_send_as(struct atl_bus *bus, struct atl_txn_author author, const st
     if (author.assertion.len > 0)
         atl_buf_add(&op->assertion, author.assertion.data, author.assertion.len);
     op->task = author.task != NULL ? atl_strdup(author.task) : NULL;
+    op->action = author.action != NULL ? atl_strdup(author.action) : NULL;
     op->bus = bus;
     op->patient = txn->patient;
     op->fn = fn;

@@ -7,10 +7,11 @@
 
 #include "tree/txn.h"
 
-/* Both parts may be empty. They are copied. */
+/* All parts may be empty. They are copied. */
 struct atl_txn_author {
     ProtobufCBinaryData assertion;
     const char *task;
+    const char *action;
 };
 
 /* Returns the caller of a request, borrowed from it. request may be NULL. */

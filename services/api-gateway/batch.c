@@ -4,6 +4,7 @@
 #include "atoll/node/v1/batch.msg.h"
 #include "core/batch.h"
 #include "gateway.h"
+#include "io/current_task.h"
 
 constexpr int ANSWERS_MAX_BYTES = 8 << 20;
 
@@ -58,6 +59,7 @@ static void call_next(struct gateway_call *call)
         return;
     }
     const struct gateway_command *command = &batch->commands.items[batch->reply.n_entry];
+    atl_action_begin(call->action); /* each command can be undone alone */
     gateway_call(call, command->match.rpc, command->input, on_result);
 }
 

@@ -9,6 +9,7 @@
 #include "atoll/access/v1/access.pb-c.h"
 #include "atoll/console/v1/console.atl.h"
 #include "bus/packed.h"
+#include "io/current_task.h"
 #include "pure/base/reason.h"
 #include "pure/base/text.h"
 #include "pure/codec/preview.h"
@@ -51,12 +52,14 @@ void gateway_finish(struct gateway_call *call, int status, const char *reason, s
         gateway_audit(call, status, reason);
     bool is_upload = call->upload != NULL || call->forwarded_upload != NULL;
     bool is_viewer_file = call->form == GATEWAY_FORM_SPICE && status == 200;
-    struct atl_http_header headers[2];
+    struct atl_http_header headers[3];
     size_t count = 0;
     if (call->set_cookie != NULL)
         headers[count++] = (struct atl_http_header){.name = "set-cookie", .value = call->set_cookie};
     if (call->error_codes != NULL)
         headers[count++] = (struct atl_http_header){.name = "atoll-error", .value = call->error_codes};
+    if (call->action[0] != '\0')
+        headers[count++] = (struct atl_http_header){.name = "atoll-action", .value = call->action};
 
     const char *type = call->form == GATEWAY_FORM_TEXT && status == 200 ? text_type : json_media_type;
     release_call(call);
@@ -259,6 +262,8 @@ void gateway_call(struct gateway_call *call, const struct atl_rpc *rpc, const Pr
         session = gateway_sessions_find(call->gateway->sessions, call->key);
     if (session != NULL)
         options.min_revision = session->revision;
+    if (call->action[0] != '\0')
+        options.action = call->action;
     send_on_bus(call, rpc, input, &options, done);
 }
 
@@ -354,10 +359,27 @@ static void call_login(struct gateway_call *call)
     gateway_call(call, call->match.rpc, call->input, on_login);
 }
 
+static void on_confirmed_preview(struct gateway_call *call, const struct atl_reply *reply)
+{
+    struct atl_reply refusal = {.revision = reply->revision};
+    if (reply->code != ATL_OK) {
+        on_done(call, reply);
+        return;
+    }
+    refusal.code =
+        atl_preview_check_digest((const void *)reply->output, call->preview_digest, &refusal.error);
+    if (refusal.code == ATL_OK)
+        gateway_call(call, call->called, call->input, on_done);
+    else
+        gateway_fail_reply(call, &refusal);
+}
+
 static void call_method(struct gateway_call *call)
 {
     if (gateway_is_login(call))
         call_login(call);
+    else if (call->preview_digest != NULL)
+        gateway_call(call, atl_preview_of(call->called), call->input, on_confirmed_preview);
     else if (call->verb == ATL_GET && call->match.rpc->output->style == ATL_STYLE_LIST)
         call_list(call);
     else
@@ -409,7 +431,8 @@ void gateway_dispatch(struct gateway_call *call)
         return;
     gateway_cookie_add_params(call);
     gateway_connection_add_params(call);
-    struct atl_preview_choice choice = {rpc, call->params.items, call->params.count};
+    struct atl_preview_choice choice = {
+        .rpc = rpc, .params = call->params.items, .count = call->params.count};
     enum atl_code code = atl_preview_choose(&choice, &call->request->arena, &errors);
     if (code == ATL_OK)
         code = atl_params_decode(rpc->input, choice.params, choice.count, &call->request->arena, &input,
@@ -428,6 +451,9 @@ void gateway_dispatch(struct gateway_call *call)
     }
     call->input = input;
     call->called = choice.rpc;
+    call->preview_digest = choice.digest;
+    if (call->verb != ATL_GET && !atl_rpc_is_preview(choice.rpc) && !gateway_is_login(call))
+        atl_action_begin(call->action);
     if (gateway_events_begin(call))
         return;
     if (call->verb == ATL_GET || gateway_is_login(call))

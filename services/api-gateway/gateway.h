@@ -16,6 +16,7 @@
 #include "core/status.h"
 #include "documents.h"
 #include "http/server.h"
+#include "pure/base/action.h"
 #include "pure/base/throttle.h"
 
 constexpr int GATEWAY_LANE_BUCKETS = 1021;
@@ -99,8 +100,10 @@ struct gateway_call {
     struct gateway_batch *batch;
     const ProtobufCMessage *input; /* decoded from params */
     const struct atl_rpc *called;  /* for that input: the method of the match, or its preview */
-    const char *set_cookie;        /* header of the answer, or NULL */
-    const char *error_codes;       /* for the header Atoll-Error, or NULL */
+    const char *preview_digest;    /* the method is called only if its preview has this digest; may be NULL */
+    char action[ATL_ACTION_ID_SIZE]; /* of a request that changes something; otherwise empty */
+    const char *set_cookie;          /* header of the answer, or NULL */
+    const char *error_codes;         /* for the header Atoll-Error, or NULL */
     struct gateway_turn turn;
     struct gateway_failure failure; /* a delayed refusal */
 };

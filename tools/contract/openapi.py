@@ -169,6 +169,8 @@ def operation(method):
     if method.preview is not None:
         out["parameters"].append({"name": "preview", "in": "query", "required": False,
                                   "schema": {"type": "boolean", "default": False, "description": previews.HELP}})
+        out["parameters"].append({"name": "preview-digest", "in": "query", "required": False,
+                                  "schema": {"type": "string", "description": previews.DIGEST_HELP}})
         answer["properties"]["data"] = {"anyOf": [answer["properties"]["data"], message_schema(method.preview.output, True)]}
     if method.full_name == EVENT_STREAM:
         out["responses"]["200"]["content"]["text/event-stream"] = {"schema": {"type": "string"}}

@@ -6,6 +6,7 @@ from errors import ContractError
 ANSWER = "atoll.preview.v1.Preview"
 SUFFIX = "Preview"
 HELP = "Change nothing, and tell what the call would do."
+DIGEST_HELP = "Refuse the call unless its preview still has this digest."
 
 
 def is_preview(method: Any) -> bool:

@@ -65,6 +65,8 @@ def describe_method(method: Any, parts: Json) -> Json:
     if method.preview is not None:
         found["fields"].append({"name": "preview", "message": method.input.full_name, "type": "boolean", "help": previews.HELP,
                                 "default": False})
+        found["fields"].append({"name": "preview-digest", "message": method.input.full_name, "type": "string",
+                                "help": previews.DIGEST_HELP})
     return {**found, "verb": method.verb.upper(), "path": method.path, "summary": method.rest.summary,
             "task": method.rest.task, "noToken": method.rest.no_token, "upload": method.rest.upload,
             "stream": method.full_name == openapi.EVENT_STREAM, "conditions": conditions(method.rest.perm),

@@ -237,6 +237,13 @@ bool atl_subject_may(struct atl_subject *subject, const char *path, atl_privs an
 enum atl_code atl_subject_need(struct atl_subject *subject, const char *path, const char *const *any,
                                struct atl_error *err);
 
+/* Requires Data.Destroy. `what` names the parameter or the operation that needs it. Errors: ATL_E_DENIED. */
+enum atl_code atl_subject_need_destroy(struct atl_subject *subject, const char *path, const char *what,
+                                       struct atl_error *err);
+
+/* Returns the privileges that the rule grants to its subject. */
+atl_privs atl_acl_rule_privs(const struct atl_acl *acl, const struct atl_rule *rule);
+
 /*
  * Evaluates a method's permission against its parameters. If subject is NULL (not logged in), only `world`
  * passes.

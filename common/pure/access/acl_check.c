@@ -72,6 +72,12 @@ static void table_insert(struct slot *table, size_t mask, const char *key, uint3
         *slot = (struct slot){.key = key, .value = value};
 }
 
+atl_privs atl_acl_rule_privs(const struct atl_acl *acl, const struct atl_rule *rule)
+{
+    const bool is_implied = rule->kind == ATL_SUBJECT_TOKEN && strcmp(rule->role, "Administrator") == 0;
+    return atl_acl_role_privs(acl, rule->role) & ~(is_implied ? atl_priv_destroy() : 0);
+}
+
 static void index_rules(struct atl_acl *acl, struct atl_acl_index *index)
 {
     index->rule_privs = atl_arena_array(acl->arena, atl_privs, acl->rule_count + 1);
@@ -87,9 +93,9 @@ static void index_rules(struct atl_acl *acl, struct atl_acl_index *index)
         const struct atl_builtin_role *builtin = atl_builtin_role(rule->role);
         const struct atl_role *own = atl_acl_role(acl, rule->role);
         if (builtin != NULL) {
-            index->rule_privs[i] = builtin->privs;
             index->rule_none[i] = builtin->no_access;
             index->rule_administers[i] = strcmp(builtin->name, "Administrator") == 0;
+            index->rule_privs[i] = atl_acl_rule_privs(acl, rule);
         } else if (own != NULL) {
             index->rule_privs[i] = role_privs[own - acl->roles];
         }
@@ -377,10 +383,11 @@ struct atl_granted atl_subject_granted(struct atl_subject *subject, const char *
     if (path[0] != '/')
         return (struct atl_granted){0};
     struct atl_granted granted = subject->root ? all : granted_to(subject, path, false);
-    if (subject->token != NULL && subject->separate) {
-        struct atl_granted own = granted_to(subject, path, true);
-        granted.privs &= own.privs;
-        granted.propagate &= own.propagate;
+    if (subject->token != NULL && (subject->separate || (granted.privs & atl_priv_destroy()) != 0)) {
+        const atl_privs shared = subject->separate ? 0 : ~atl_priv_destroy();
+        const struct atl_granted own = granted_to(subject, path, true);
+        granted.privs &= own.privs | shared;
+        granted.propagate &= own.propagate | shared;
     }
     return granted;
 }
@@ -400,14 +407,14 @@ atl_privs atl_subject_granted_at_site(struct atl_subject *subject, const char *p
 {
     const atl_privs privs =
         subject->root ? atl_privs_all() : granted_with_pool(subject, path, pool_path, false);
-    return subject->token != NULL && subject->separate
-               ? privs & granted_with_pool(subject, path, pool_path, true)
-               : privs;
+    const atl_privs shared = subject->separate ? 0 : ~atl_priv_destroy();
+    return subject->token != NULL ? privs & (granted_with_pool(subject, path, pool_path, true) | shared)
+                                  : privs;
 }
 
 bool atl_subject_administers(struct atl_subject *subject, const char *path)
 {
-    return atl_subject_granted(subject, path).propagate == atl_privs_all();
+    return (atl_subject_granted(subject, path).propagate | atl_priv_destroy()) == atl_privs_all();
 }
 
 enum atl_code atl_subject_require_site(struct atl_subject *subject, const char *site, struct atl_error *err)
@@ -468,6 +475,17 @@ enum atl_code atl_subject_need(struct atl_subject *subject, const char *path, co
     if ((atl_subject_granted(subject, path).privs & names_to_privs(any)) != 0)
         return ATL_OK;
     return fail_denied(err, path, any, "|");
+}
+
+enum atl_code atl_subject_need_destroy(struct atl_subject *subject, const char *path, const char *what,
+                                       struct atl_error *err)
+{
+    if (atl_subject_may(subject, path, atl_priv_destroy(), 0))
+        return ATL_OK;
+    return atl_fail(
+        err, ATL_E_DENIED, NULL,
+        ATL_CODED("denied-destroy", "Permission check failed (%s, Data.Destroy): %s destroys data for good"),
+        path, what);
 }
 
 /* --- a method's permission

@@ -6,6 +6,7 @@
 
 /* Sorted as strcmp() sorts. The order is also the bit: it is never stored, so it may change with the list. */
 #define PRIVILEGES(X)                                                                                        \
+    X(DATA_DESTROY, "Data.Destroy")                                                                          \
     X(DATASTORE_ALLOCATE, "Datastore.Allocate")                                                              \
     X(DATASTORE_SPACE, "Datastore.AllocateSpace")                                                            \
     X(DATASTORE_TEMPLATE, "Datastore.AllocateTemplate")                                                      \
@@ -77,7 +78,7 @@ const size_t atl_priv_count = PRIVILEGE_COUNT;
 #define SDN     (BIT(SDN_ALLOCATE) | BIT(SDN_AUDIT) | BIT(SDN_USE))
 #define NOT_ADMIN                                                                                            \
     (BIT(PERMISSIONS_MODIFY) | BIT(REALM_ALLOCATE) | BIT(SYS_MODIFY) | BIT(SYS_POWER) | BIT(SYS_INCOMING) |  \
-     BIT(SYS_NETWORK) | BIT(MAPPING_MODIFY))
+     BIT(SYS_NETWORK) | BIT(MAPPING_MODIFY) | BIT(DATA_DESTROY))
 #define VM_ALL (ALL & ~((BIT(VM_ALLOCATE)) - 1)) /* the names that begin with VM are the last ones */
 
 static const struct atl_builtin_role roles[] = {
@@ -88,6 +89,7 @@ static const struct atl_builtin_role roles[] = {
      BIT(DATASTORE_AUDIT) | BIT(MAPPING_AUDIT) | BIT(POOL_AUDIT) | BIT(SDN_AUDIT) | BIT(SYS_AUDIT) |
          BIT(VM_AUDIT) | BIT(AGENT_AUDIT),
      false},
+    {"PVEDataDestroy", BIT(DATA_DESTROY), false},
     {"PVEDatastoreAdmin", DATASTORE, false},
     {"PVEDatastoreUser", BIT(DATASTORE_SPACE) | BIT(DATASTORE_AUDIT), false},
     {"PVEDesktopUser", BIT(VM_AUDIT) | BIT(VM_CONSOLE) | BIT(VM_POWER), false},
@@ -123,6 +125,11 @@ atl_privs atl_priv_from_text(const char *name)
 atl_privs atl_privs_all(void)
 {
     return ALL;
+}
+
+atl_privs atl_priv_destroy(void)
+{
+    return BIT(DATA_DESTROY);
 }
 
 static int compare_role(const void *key, const void *item)

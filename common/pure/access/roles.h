@@ -17,6 +17,13 @@ atl_privs atl_priv_from_text(const char *name);
 /* Returns the set of all privileges. */
 atl_privs atl_privs_all(void);
 
+/*
+ * The privilege to skip or empty the bin. An API token has it only through a rule that names the token, with
+ * another role than Administrator.
+ */
+#define ATL_DATA_DESTROY "Data.Destroy"
+atl_privs atl_priv_destroy(void);
+
 struct atl_builtin_role {
     const char *name;
     atl_privs privs;

@@ -8,6 +8,7 @@
 #include "pure/base/coded.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
+#include "pure/formats/digest.h"
 
 /* --- requests --- */
 
@@ -15,6 +16,11 @@ const struct atl_field atl_preview_field = {.name = "preview",
                                             .summary = "Change nothing, and tell what the call would do.",
                                             .fallback = "0",
                                             .kind = ATL_KIND_BOOL};
+
+const struct atl_field atl_preview_digest_field = {
+    .name = "preview-digest",
+    .summary = "Refuse the call unless its preview still has this digest.",
+    .kind = ATL_KIND_STRING};
 
 bool atl_rpc_is_preview(const struct atl_rpc *rpc)
 {
@@ -31,33 +37,61 @@ const struct atl_rpc *atl_preview_of(const struct atl_rpc *rpc)
     return NULL;
 }
 
+/* Takes a parameter out of the choice. Returns false if it is repeated or has no value. */
+static bool take_parameter(struct atl_preview_choice *choice, const char *name, struct atl_arena *arena,
+                           const char **ret_value)
+{
+    const struct atl_param *given = ATL_FIND(choice->params, choice->count, name, name);
+    if (given == NULL)
+        return true;
+
+    const size_t count = choice->count;
+    struct atl_param *others = atl_arena_array(arena, struct atl_param, count);
+    choice->count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(choice->params[i].name, name) != 0)
+            others[choice->count++] = choice->params[i];
+    choice->params = others;
+    *ret_value = given->value;
+    return choice->count + 1 == count && given->value != NULL;
+}
+
+static enum atl_code refuse_parameter(struct atl_errors *errors, const struct atl_field *field,
+                                      const char *form)
+{
+    if (errors != NULL)
+        atl_errors_add(errors, field->name, "must be given once, as %s", form);
+    return ATL_E_INVALID;
+}
+
 enum atl_code atl_preview_choose(struct atl_preview_choice *choice, struct atl_arena *arena,
                                  struct atl_errors *errors)
 {
-    const struct atl_param *given = ATL_FIND(choice->params, choice->count, name, atl_preview_field.name);
-    const struct atl_rpc *preview = given != NULL ? atl_preview_of(choice->rpc) : NULL;
+    const bool is_asked =
+        ATL_FIND(choice->params, choice->count, name, atl_preview_field.name) != NULL ||
+        ATL_FIND(choice->params, choice->count, name, atl_preview_digest_field.name) != NULL;
+    const struct atl_rpc *preview = is_asked ? atl_preview_of(choice->rpc) : NULL;
+    const char *wanted = "0";
+    const char *digest = NULL;
+    bool is_wanted = false;
     if (preview == NULL)
         return ATL_OK;
 
-    struct atl_param *others = atl_arena_array(arena, struct atl_param, choice->count);
-    size_t count = 0;
-    bool is_wanted = false;
-    for (size_t i = 0; i < choice->count; i++)
-        if (strcmp(choice->params[i].name, given->name) != 0)
-            others[count++] = choice->params[i];
-    if (count + 1 != choice->count || given->value == NULL || !atl_bool_from_text(given->value, &is_wanted)) {
-        if (errors != NULL)
-            atl_errors_add(errors, given->name, "must be given once, as 0 or 1");
-        return ATL_E_INVALID;
-    }
-    *choice = (struct atl_preview_choice){is_wanted ? preview : choice->rpc, others, count};
+    if (!take_parameter(choice, atl_preview_field.name, arena, &wanted) ||
+        !atl_bool_from_text(wanted, &is_wanted))
+        return refuse_parameter(errors, &atl_preview_field, "0 or 1");
+    if (!take_parameter(choice, atl_preview_digest_field.name, arena, &digest) ||
+        (digest != NULL && strlen(digest) != ATL_DIGEST_SIZE - 1))
+        return refuse_parameter(errors, &atl_preview_digest_field, "the digest in the answer of a preview");
+    choice->rpc = is_wanted ? preview : choice->rpc;
+    choice->digest = is_wanted ? NULL : digest;
     return ATL_OK;
 }
 
 bool atl_preview_is_chosen(const struct atl_rpc *rpc, const struct atl_param *params, size_t count)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_preview_choice choice = {rpc, params, count};
+    struct atl_preview_choice choice = {.rpc = rpc, .params = params, .count = count};
     return atl_preview_choose(&choice, &arena, NULL) == ATL_OK && choice.rpc != rpc;
 }
 
@@ -127,6 +161,15 @@ static const struct preview_wording item_wordings[] = {
     {"osd", "$n is removed"},
     {"osd-data", "the data on $n, of which Ceph may have no other copy"},
     {"osd-wiped", "the disks of $n are wiped"},
+    {"action", "action $n is taken back: $a"},
+    {"action-stays", "action $n cannot be taken back: $a"},
+    {"returns", "$n returns from the bin"},
+    {"returns-in-place", "guest $g becomes again what it was, and its present state goes into the bin"},
+    {"goes-to-bin", "$n goes into the bin"},
+    {"created-again", "$n is created again"},
+    {"removed-again", "$n is removed"},
+    {"reverted", "$n changes back: $a"},
+    {"stays-gone", "$n does not return"},
 };
 
 static const struct preview_wording cause_wordings[] = {
@@ -226,6 +269,17 @@ Atoll__Preview__V1__Preview *atl_preview_answer(const struct atl_preview *previe
     answer->changes = preview->parts[ATL_PREVIEW_CHANGES].items;
     answer->n_changes = preview->parts[ATL_PREVIEW_CHANGES].count;
     return answer;
+}
+
+enum atl_code atl_preview_check_digest(const Atoll__Preview__V1__Preview *preview, const char *digest,
+                                       struct atl_error *err)
+{
+    if (atl_text_is(preview->digest, digest))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_CONFLICT, NULL,
+                    ATL_CODED("preview-changed",
+                              "nothing was changed, because the call would no longer do what its preview "
+                              "said; check the preview again"));
 }
 
 Atoll__Preview__V1__Preview *atl_preview_refusal(const struct atl_error *error, struct atl_arena *arena)

@@ -10,8 +10,9 @@
 
 /* --- requests --- */
 
-/* Describes the parameter, for help and completion. */
+/* These describe the parameters, for help and completion. */
 extern const struct atl_field atl_preview_field;
+extern const struct atl_field atl_preview_digest_field;
 
 bool atl_rpc_is_preview(const struct atl_rpc *rpc);
 /* Returns the method that answers the preview of this one, or NULL. */
@@ -21,10 +22,12 @@ struct atl_preview_choice {
     const struct atl_rpc *rpc; /* the method itself, or its preview */
     const struct atl_param *params;
     size_t count;
+    const char *digest; /* result: call the method only if its preview still has this digest; may be NULL */
 };
 /*
- * Chooses the method to call, and takes `preview` out of a copy of the parameters. For a method without a
- * preview it stays, so the codec refuses it. Errors: ATL_E_INVALID it is repeated, or is no boolean.
+ * Chooses the method to call, and takes `preview` and `preview-digest` out of a copy of the parameters. For a
+ * method without a preview they stay, so the codec refuses them. Errors: ATL_E_INVALID one is repeated, or
+ * has an invalid value.
  */
 enum atl_code atl_preview_choose(struct atl_preview_choice *choice, struct atl_arena *arena,
                                  struct atl_errors *errors);
@@ -62,6 +65,12 @@ void atl_preview_add_named(struct atl_preview *preview, enum atl_preview_part pa
 /* Adds a thing that the call removes. It is recoverable if it has a source, and otherwise lost. */
 void atl_preview_add_removed(struct atl_preview *preview, struct atl_preview_item item);
 Atoll__Preview__V1__Preview *atl_preview_answer(const struct atl_preview *preview);
+
+/* Sets the digest. It leaves out sizes and times of expiry, because they change while a person reads. */
+void atl_preview_seal(Atoll__Preview__V1__Preview *preview, struct atl_arena *arena);
+/* Errors: ATL_E_CONFLICT the preview has another digest. */
+enum atl_code atl_preview_check_digest(const Atoll__Preview__V1__Preview *preview, const char *digest,
+                                       struct atl_error *err);
 
 /*
  * Returns the answer for a call that would fail so. Returns NULL if the preview itself must fail: the request

@@ -37,6 +37,29 @@ Atoll__Bin__V1__Record *atl_bin_read(const char *path, const void *bytes, size_t
     return record != NULL && atl_text_is(atl_text_after(path, ATL_BIN_FOLDER), record->id) ? record : NULL;
 }
 
+char *atl_bin_make_id(uint32_t vmid, uint32_t random, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%03" PRIu32 "-%06" PRIx32, vmid, random >> 8);
+}
+
+bool atl_bin_is_guest(const Atoll__Bin__V1__Record *record)
+{
+    return strcmp(record->type, "qemu") == 0 || strcmp(record->type, "lxc") == 0;
+}
+
+bool atl_bin_is_replaced(const Atoll__Bin__V1__Record *record)
+{
+    return atl_bin_is_guest(record) && record->identity != NULL;
+}
+
+char *atl_bin_deleter(const Atoll__Bin__V1__Record *record, struct atl_arena *arena)
+{
+    struct atl_upid task;
+    return record->deletion != NULL && atl_upid_from_text(record->deletion, &task, NULL) == ATL_OK
+               ? atl_arena_strdup(arena, task.user)
+               : NULL;
+}
+
 bool atl_bin_is_volume(const Atoll__Bin__V1__Record *record)
 {
     return strcmp(record->type, "volume") == 0;
@@ -44,7 +67,8 @@ bool atl_bin_is_volume(const Atoll__Bin__V1__Record *record)
 
 enum atl_bin_state atl_bin_state_of(const Atoll__Bin__V1__Record *record)
 {
-    if (strcmp(record->type, "qemu") != 0 && strcmp(record->type, "lxc") != 0 && !atl_bin_is_volume(record))
+    static const char *const types[] = {"qemu", "lxc", "volume", "backup", "file", "store"};
+    if (!ATL_TEXTS_HAVE(types, ATL_COUNT(types), record->type))
         return ATL_BIN_UNKNOWN;
     for (enum atl_bin_state i = 0; i < ATL_COUNT(state_texts); i++)
         if (strcmp(record->state, state_texts[i]) == 0)
@@ -286,6 +310,14 @@ enum atl_bin_access atl_bin_access_of(const Atoll__Bin__V1__Record *record, stru
     struct atl_rule lost_rule;
     if (is_owner(record, subject, &arena) || atl_bin_find_lost_rule(record, subject, &arena, &lost_rule))
         return ATL_BIN_OWNED;
+
+    /* Whoever was promised the bin can use it. The restore checks the rights that the deletion has needed. */
+    const char *deleter = atl_bin_deleter(record, &arena);
+    const bool has_deleted =
+        deleter != NULL && atl_upid_owned_by(deleter, subject->separate ? subject->token : subject->user);
+    const bool has_replaced = has_deleted && atl_bin_is_replaced(record);
+    if (has_deleted && !atl_bin_is_guest(record) && !atl_bin_is_volume(record))
+        return ATL_BIN_OWNED;
     if (record->n_volume == 0)
         return has_privilege(subject, "/storage", "Datastore.Allocate") ? ATL_BIN_OWNED : ATL_BIN_HIDDEN;
     for (size_t i = 0; i < record->n_volume; i++) {
@@ -293,9 +325,25 @@ enum atl_bin_access atl_bin_access_of(const Atoll__Bin__V1__Record *record, stru
             atl_arena_format(&arena, "/storage/%s", atl_bin_storage_of(record->volume[i], &arena));
         administered += has_privilege(subject, path, "Datastore.Allocate");
     }
-    if (administered == 0)
-        return ATL_BIN_HIDDEN;
-    return administered == record->n_volume ? ATL_BIN_OWNED : ATL_BIN_VISIBLE;
+    if (administered == record->n_volume)
+        return ATL_BIN_OWNED;
+    return has_replaced ? ATL_BIN_REPLACEABLE : administered > 0 ? ATL_BIN_VISIBLE : ATL_BIN_HIDDEN;
+}
+
+/* --- backups --- */
+
+struct atl_list atl_bin_list_backups(const struct atl_bin *bin, const char *storage, const char *node,
+                                     struct atl_arena *arena)
+{
+    struct atl_list volids = {};
+    for (size_t i = 0; i < bin->count; i++) {
+        const Atoll__Bin__V1__Record *record = bin->items[i].record;
+        for (size_t k = 0; strcmp(record->type, "backup") == 0 && k < record->n_volume; k++)
+            if (atl_bin_volume_is_at(record, record->volume[k], (struct atl_bin_place){storage, node}))
+                atl_list_append(&volids, record->volume[k]->volid, arena);
+    }
+    atl_list_sort(&volids);
+    return volids;
 }
 
 /* --- linked clones --- */
@@ -490,6 +538,12 @@ struct atl_bin_entry *atl_bin_find_surplus_state(const struct atl_bin *bin, uint
             oldest = entry;
     }
     return count > ATL_BIN_STATES_MAX ? oldest : NULL;
+}
+
+int64_t atl_bin_expiry(int64_t now, uint32_t days)
+{
+    constexpr int DAY_S = 24 * 3600;
+    return now + (int64_t)days * DAY_S;
 }
 
 bool atl_bin_has_expired(const struct atl_bin *bin, const Atoll__Bin__V1__Record *record, int64_t now)

@@ -43,7 +43,14 @@ char *atl_bin_path(const char *id, struct atl_arena *arena);
 /* Returns NULL unless the bytes are the record of this path. */
 Atoll__Bin__V1__Record *atl_bin_read(const char *path, const void *bytes, size_t size,
                                      struct atl_arena *arena);
+/* Returns the id of a new entry. vmid 0: it belongs to no guest. */
+char *atl_bin_make_id(uint32_t vmid, uint32_t random, struct atl_arena *arena);
+bool atl_bin_is_guest(const Atoll__Bin__V1__Record *record);
 bool atl_bin_is_volume(const Atoll__Bin__V1__Record *record);
+/* True for a guest that a restore has replaced, and for its state from before a rollback. */
+bool atl_bin_is_replaced(const Atoll__Bin__V1__Record *record);
+/* Returns the user or API token that has deleted it, or NULL. */
+char *atl_bin_deleter(const Atoll__Bin__V1__Record *record, struct atl_arena *arena);
 enum atl_bin_state atl_bin_state_of(const Atoll__Bin__V1__Record *record);
 void atl_bin_set_state(Atoll__Bin__V1__Record *record, enum atl_bin_state state);
 /* Returns NULL if there is no such entry. */
@@ -112,10 +119,17 @@ bool atl_bin_find_lost_rule(const Atoll__Bin__V1__Record *record, const struct a
 
 enum atl_bin_access {
     ATL_BIN_HIDDEN,
-    ATL_BIN_VISIBLE, /* to the administrator of one of its storages */
-    ATL_BIN_OWNED,   /* the subject may delete the entry, and ask for its restore */
+    ATL_BIN_VISIBLE,     /* to the administrator of one of its storages */
+    ATL_BIN_REPLACEABLE, /* the subject has replaced it, and may ask to put it back in its place */
+    ATL_BIN_OWNED,       /* the subject may delete the entry, and ask for its restore */
 };
 enum atl_bin_access atl_bin_access_of(const Atoll__Bin__V1__Record *record, struct atl_subject *subject);
+
+/* --- backups --- */
+
+/* Lists the backups on a node's storage that the bin hides, sorted. The texts are those of the records. */
+struct atl_list atl_bin_list_backups(const struct atl_bin *bin, const char *storage, const char *node,
+                                     struct atl_arena *arena);
 
 /* --- linked clones --- */
 
@@ -183,6 +197,7 @@ struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_p
  */
 struct atl_bin_entry *atl_bin_find_surplus_state(const struct atl_bin *bin, uint32_t vmid,
                                                  const char *identity);
+int64_t atl_bin_expiry(int64_t now, uint32_t days);
 bool atl_bin_has_expired(const struct atl_bin *bin, const Atoll__Bin__V1__Record *record, int64_t now);
 
 #endif

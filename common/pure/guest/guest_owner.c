@@ -94,6 +94,7 @@ static struct atl_guest_owner describe_member(const struct atl_guest_owners *own
         .name = atl_arena_format(owners->arena, "%s/%s", cluster != NULL ? "kubernetes" : type,
                                  cluster ?: member->fleet),
         .user = record->user,
+        .version = record->is_base ? 0 : record->version,
         .is_essential = record->phase <= LAST_LIVING_PHASE && (is_control || record->is_personal),
         .is_replaceable = cluster == NULL && fleet != NULL && !atl_text_is(fleet->type, "desktop"),
         .ends_with_stop =

@@ -10,6 +10,7 @@
 struct atl_guest_owner {
     char *name;          /* "fleet/web", "desktop/lab", "kubernetes/prod" or "recovery-plan/dr"; NULL: none */
     char *user;          /* of a desktop; may be NULL */
+    uint32_t version;    /* of a member: that of its fleet when it was made */
     bool is_essential;   /* a control node or a personal desktop, which its owner is not removing */
     bool is_replaceable; /* a member of a plain fleet, which makes new ones by itself */
     bool ends_with_stop; /* a fresh desktop in use: its pool deletes it once it is off */

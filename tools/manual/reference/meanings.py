@@ -2,6 +2,8 @@
 
 UNUSED = "Roles may contain it, but no method of Atoll needs it."
 MEANINGS = {
+    "Data.Destroy": "Destroy data for good: skip or empty the bin, shorten its days, restore in place, wipe a disk. An API "
+                    "token has it only through a rule that names the token, with another role than Administrator.",
     "Datastore.Allocate": "Create, change and remove storages and backup stores, and delete any volume.",
     "Datastore.AllocateSpace": "Create disks and backups on a storage.",
     "Datastore.AllocateTemplate": "Upload ISO images, container templates and disk images to a storage.",
