@@ -7,6 +7,7 @@
 #include "core/jobs/turns.h"
 #include "io/random.h"
 #include "jobs/jobs.h"
+#include "pure/guest/bin.h"
 #include "replication/replication.h"
 #include "store/module.h"
 #include "task/request.h"
@@ -68,17 +69,10 @@ static void on_tree_batch(void *user)
 
 static void open_tree(struct backup_agent *agent)
 {
-    static const char *const prefixes[] = {ATL_AUTHORIZER_PREFIXES,
-                                           "datacenter.cfg",
-                                           "storage.cfg",
-                                           "jobs.cfg",
-                                           "replication.cfg",
-                                           ".state/backup/",
-                                           ".state/replica/",
-                                           "nodes/",
-                                           "kubernetes.cfg",
-                                           ATL_SEAT_PREFIXES,
-                                           NULL};
+    static const char *const prefixes[] = {
+        ATL_AUTHORIZER_PREFIXES, "datacenter.cfg", "storage.cfg",     "jobs.cfg",
+        "replication.cfg",       ".state/backup/", ".state/replica/", "nodes/",
+        "kubernetes.cfg",        ATL_BIN_FOLDER,   ATL_SEAT_PREFIXES, NULL};
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/backup-agent", agent->program->state_dir);
     agent->tree_cache = atl_tree_cache_open(agent->bus, prefixes);
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);

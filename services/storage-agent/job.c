@@ -13,6 +13,7 @@
 #include "storage.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
+#include "volumes/bin.h"
 #include "worker/worker.h"
 
 /* Each request to storage-worker has the credential, so a changed one takes effect at once. */
@@ -188,6 +189,13 @@ enum atl_code storage_job_volume(struct storage_job *job, const char *storage, c
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, field, "a storage of type '%s' has no volume like '%s'",
                      job->storage->type_name, job->volume.name);
+    if (job->code != ATL_OK || job->volume.content != STORAGE_BACKUP)
+        return job->code;
+
+    const struct atl_list hidden = storage_job_hidden_backups(job);
+    const char *volid = storage_volume_to_text(&job->volume, &job->arena);
+    if (atl_list_has(&hidden, volid))
+        job->code = atl_fail(&job->err, ATL_E_ABSENT, field, "volume '%s' does not exist", volid);
     return job->code;
 }
 

@@ -395,6 +395,11 @@ void storage_rpc_update(struct storage_agent *agent, struct atl_request *request
         job->code = is_server(storage->type_name) || is_esxi(storage->type_name)
                         ? check_server_change(job, storage, update)
                         : check_folders(job, storage->type_name, storage, update->config, update->delete_);
+    if (job->code == ATL_OK && storage != NULL && update->config != NULL && update->config->saferemove &&
+        !storage_settings(storage)->saferemove)
+        job->code = atl_authorizer_require_destroy(agent->authorizer, atl_request_principal(request),
+                                                   atl_arena_format(&job->arena, "/storage/%s", storage->id),
+                                                   "saferemove", &job->err);
     if (job->code == ATL_OK && storage != NULL)
         job->code = storage_check_backup_jobs(job, storage, update);
     if (job->code == ATL_OK && storage != NULL && is_plugin_with_password(job, storage))

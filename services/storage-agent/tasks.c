@@ -19,6 +19,7 @@
 #include "storage.h"
 #include "task/preview.h"
 #include "tools/source.h"
+#include "volumes/bin.h"
 #include "worker/worker.h"
 
 enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg, const char *storage,
@@ -49,6 +50,49 @@ static enum atl_code offer_to_bin(struct atl_task *task, const char *volid, uint
     return atl_task_call(task, &atl_rpc_bin_v1_Bin_Keep, &request.base, 0, &arena, &output, err);
 }
 
+static bool is_disk(const struct storage_volume *volume)
+{
+    return volume->content == STORAGE_IMAGES || volume->content == STORAGE_ROOTDIR;
+}
+
+static struct storage_bin_deletion deletion_of(struct atl_task *task,
+                                               const Atoll__Storage__V1__RemoveJob *job,
+                                               const struct storage_target *target)
+{
+    struct storage_bin_deletion deletion = storage_task_deletion(task, target, job->bin_days);
+    deletion.is_for_good = !job->tries_bin;
+    return deletion;
+}
+
+/* Moves a backup or a file into the bin. *ret_id stays NULL if the ordinary removal must take it, or refuse
+ * it. */
+static enum atl_code keep_file(struct atl_task *task, const struct storage_bin_deletion *deletion,
+                               const struct storage_volume *volume, struct atl_arena *arena,
+                               const char **ret_id, struct atl_error *err)
+{
+    struct storage_info info = {};
+    struct atl_list ids = {};
+    const enum atl_code code = deletion->driver->inspect(deletion->storage, volume, &info, err);
+    if (code == ATL_E_ABSENT || info.protected)
+        return ATL_OK;
+    if (code != ATL_OK && code != ATL_E_INVALID) /* a damaged file can be kept too */
+        return code;
+    const struct storage_backup backup = {.volid = storage_volume_to_text(volume, arena),
+                                          .vmid = volume->vmid,
+                                          .size_bytes = info.used_bytes ?: info.size_bytes,
+                                          .mark = STORAGE_REMOVE};
+    const enum atl_bin_fate fate = storage_bin_judge_files(deletion, backup.size_bytes);
+    if (fate != ATL_BIN_IS_KEPT) {
+        atl_task_log(task, "volume '%s' is deleted for good: %s", backup.volid, atl_bin_fate_to_text(fate));
+        return ATL_OK;
+    }
+    if (volume->content != STORAGE_BACKUP)
+        return storage_bin_keep_file(deletion, volume, backup.size_bytes, arena, ret_id, err);
+    ATL_TRY(storage_bin_keep_backups(deletion, &backup, 1, arena, &ids, err));
+    *ret_id = ids.items[0];
+    return ATL_OK;
+}
+
 static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -59,13 +103,22 @@ static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
     bool was_there = false;
     ATL_TRY(storage_volume_parse(job->volid, "volume", &volume, err));
     ATL_TRY(storage_task_target(task, job->storage_cfg, volume.storage, &arena, &target, err));
-    if (job->tries_bin)
+    const struct storage_bin_deletion deletion = deletion_of(task, job, &target);
+    const char *entry = NULL;
+    const bool is_offered = job->tries_bin && is_disk(&volume) && volume.vmid != 0;
+    if (is_offered)
         ATL_TRY(offer_to_bin(task, job->volid, volume.vmid, err));
+    if (job->tries_bin && !is_disk(&volume))
+        ATL_TRY(keep_file(task, &deletion, &volume, &arena, &entry, err));
+    if (entry != NULL) {
+        atl_task_log(task, "Removed volume '%s'; it is in the bin as %s", job->volid, entry);
+        return ATL_OK;
+    }
     if (job->is_active)
         storage_health_assume(target.storage);
     ATL_TRY(storage_bin_remove_clones(target.storage, &volume, err));
     ATL_TRY(target.driver->remove(target.storage, &volume, &was_there, err));
-    atl_task_log(task, was_there || job->tries_bin ? "Removed volume '%s'" : "Volume '%s' does not exist",
+    atl_task_log(task, was_there || is_offered ? "Removed volume '%s'" : "Volume '%s' does not exist",
                  job->volid);
     return ATL_OK;
 }
@@ -88,7 +141,7 @@ static enum atl_code foresee_bin(struct atl_task *task, const Atoll__Storage__V1
     if (fate != ATL_BIN_IS_KEPT || strstr(job->volid, "-cloudinit") != NULL)
         return ATL_OK;
     item->source = "bin";
-    item->until = atl_clock_wall_seconds() + (int64_t)job->bin_days * 24 * 3600;
+    item->until = atl_bin_expiry(atl_clock_wall_seconds(), job->bin_days);
     return ATL_OK;
 }
 
@@ -114,7 +167,11 @@ static enum atl_code preview_removal(struct atl_task *task, struct atl_error *er
                                     .volid = job->volid,
                                     .size_bytes = info.used_bytes,
                                     .time = is_backup ? info.ctime : 0};
-    if (!is_backup && volume.vmid != 0)
+    const struct storage_bin_deletion deletion = deletion_of(task, job, &target);
+    if (!is_disk(&volume))
+        storage_bin_describe_fate(
+            &deletion, storage_bin_judge_files(&deletion, info.used_bytes ?: info.size_bytes), &item);
+    else if (volume.vmid != 0)
         ATL_TRY(foresee_bin(task, job, &item, err));
     atl_preview_add_removed(preview, item);
     return ATL_OK;
@@ -197,26 +254,6 @@ enum atl_code storage_check_received(int fd, const struct storage_volume *volume
     return storage_source_probe(fd, volume->file, &format, &size_bytes, err);
 }
 
-/* Other users create their guests from the present file, so replacing it is a deletion. */
-static enum atl_code check_replacement(const struct storage_target *target,
-                                       const struct storage_volume *volume,
-                                       const Atoll__Storage__V1__CopyJob *job, struct atl_error *err)
-{
-    ATL_CLOSE_AT_EXIT int present = -1;
-    struct atl_error cause = {0};
-    if (job->may_delete)
-        return ATL_OK;
-    const enum atl_code code = target->driver->open(target->storage, volume, &present, &cause);
-    if (code == ATL_E_ABSENT || (code == ATL_OK && storage_source_is_upload_of(present, job->uploader ?: "")))
-        return ATL_OK;
-    if (code != ATL_OK)
-        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
-    return atl_fail(err, ATL_E_DENIED, "filename",
-                    "'%s' exists and is not your upload; choose another name, because replacing it needs "
-                    "Datastore.Allocate on /storage/%s",
-                    volume->name, job->storage);
-}
-
 static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -238,8 +275,10 @@ static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
         code = storage_task_check_sum(task, slot.fd, job->checksum_algorithm, job->checksum, err);
     if (code == ATL_OK)
         code = storage_check_received(slot.fd, &slot.volume, err);
+    struct storage_bin_deletion deletion = storage_task_deletion(task, &target, job->bin_days);
+    deletion.gives_way = true;
     if (code == ATL_OK)
-        code = check_replacement(&target, &slot.volume, job, err);
+        code = storage_task_displace_file(task, &deletion, &slot.volume, job->may_delete ? NULL : job->uploader ?: "", err);
     if (code == ATL_OK && job->uploader != NULL)
         storage_source_set_uploader(slot.fd, job->uploader);
     if (code == ATL_OK)
@@ -253,6 +292,7 @@ static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
 const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume},
                                                    {"imgdel-preview", preview_removal},
                                                    {"imgcopy", copy_file},
+                                                   {"binrestore", storage_task_restore_files},
                                                    {"volcopy", storage_copy_task},
                                                    {"volexport", storage_export_task},
                                                    {"volimport", storage_import_task},

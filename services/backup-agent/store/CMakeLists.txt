@@ -19,7 +19,7 @@ atl_service(backup-store helper/main.c helper/query.c helper/task.c helper/task_
   server/access.c server/call.c server/connection.c server/dispatch.c server/exchange.c server/guard.c
   server/rest.c server/rest_files.c server/rest_groups.c server/rest_jobs.c server/rest_snapshots.c server/rest_status.c
   server/session.c sync/copy.c sync/sync.c
-  s3/client.c s3/delete.c s3/driver.c s3/mirror.c s3/probe.c s3/remove.c s3/sync.c s3/task.c s3/upload.c
-  LIBS backup_store_data backup_browse atl_pbs atl_import_format atl_os atl_http_client atl_http_server)
+  s3/client.c s3/delete.c s3/driver.c s3/mirror.c s3/probe.c s3/remove.c s3/sync.c s3/task.c s3/upload.c work/bin.c
+  LIBS backup_store_data atl_store_client backup_browse atl_pbs atl_import_format atl_os atl_http_client atl_http_server)
 add_dependencies(atoll-backup-agent atoll-backup-store)
 add_subdirectory(tests)

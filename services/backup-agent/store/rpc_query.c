@@ -8,6 +8,7 @@
 #include "io/process.h"
 #include "pure/codec/codec.h"
 #include "pure/codec/preview.h"
+#include "pure/guest/bin.h"
 #include "store/stores.h"
 
 constexpr atl_ns USAGE_TIMEOUT = 15 * ATL_SECOND;
@@ -23,6 +24,7 @@ struct backup_query { /* lives as long as the request */
     struct atl_process *process;
     Atoll__Datastore__V1__ListReply list; /* the stores to measure; empty for other queries */
     const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion; /* the request is its preview; or NULL */
+    uint32_t bin_days;                                            /* of the deletion */
     bool asks_provider;
 };
 
@@ -59,10 +61,16 @@ static void reply_with_deletion(struct backup_query *query, const Atoll__Datasto
     }
     for (size_t i = 0; i < all->n_entry; i++)
         if (backup_deletion_names(query->deletion, all->entry[i]->snapshot ?: ""))
-            atl_preview_add_removed(&preview, (struct atl_preview_item){.code = "store-snapshot",
-                                                                        .name = all->entry[i]->snapshot,
-                                                                        .size_bytes = all->entry[i]->size,
-                                                                        .time = all->entry[i]->time});
+            atl_preview_add_removed(
+                &preview,
+                (struct atl_preview_item){
+                    .code = "store-snapshot",
+                    .name = all->entry[i]->snapshot,
+                    .size_bytes = all->entry[i]->size,
+                    .time = all->entry[i]->time,
+                    .source = query->bin_days > 0 ? "bin" : NULL,
+                    .until =
+                        query->bin_days > 0 ? atl_bin_expiry(atl_clock_wall_seconds(), query->bin_days) : 0});
     (void)atl_request_reply(query->request, &atl_preview_answer(&preview)->base);
 }
 
@@ -144,10 +152,11 @@ void backup_query_provider(struct backup_stores *stores, struct atl_request *req
 
 void backup_query_deletion(struct backup_stores *stores, struct atl_request *request,
                            const Atoll__Datastore__V1__Store *store,
-                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion)
+                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion, uint32_t bin_days)
 {
     struct backup_query *query = new_query(stores, request);
     query->deletion = deletion;
+    query->bin_days = bin_days;
     start_query(query, (const char *const[]){stores->program, "snapshots", store->path, NULL},
                 SNAPSHOTS_TIMEOUT);
 }

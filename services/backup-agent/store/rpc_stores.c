@@ -9,6 +9,7 @@
 #include "store/stores.h"
 #include "task/preview.h"
 #include "task/request.h"
+#include "tree/bin.h"
 
 /* The task creates the account and the storage with the rights of the user, not with those of the agent. */
 static void plan_storage(const struct backup_stores *stores, struct atl_request *request, char *storage,
@@ -130,6 +131,21 @@ static void handle_delete(struct backup_stores *stores, struct atl_request *requ
     backup_stores_answer(stores, request, draft, &error);
 }
 
+/* Sets the days for which the bin keeps the snapshots that the job removes. It keeps none of a bucket. */
+static enum atl_code plan_bin(const struct backup_stores *stores, struct atl_request *request,
+                              Atoll__Datastore__V1__Job *job, bool is_for_good, struct atl_error *err)
+{
+    if (!backup_is_in_bucket(job->store)) {
+        pb_datastore_job_set_bin_days(job,
+                                      is_for_good ? 0 : atl_bin_days_from_cache(stores->agent->tree_cache));
+        return ATL_OK;
+    }
+    return atl_authorizer_require_destroy(
+        stores->agent->authorizer, atl_request_principal(request),
+        atl_arena_format(atl_request_arena(request), "/datastore/%s", job->store->store),
+        "a deletion in a bucket", err);
+}
+
 static void start_job(struct backup_stores *stores, struct atl_request *request, const char *store,
                       Atoll__Datastore__V1__Job *job)
 {
@@ -144,6 +160,8 @@ static void start_job(struct backup_stores *stores, struct atl_request *request,
                        "the store has no retention; give prune-backups");
     else if (job->prune != NULL)
         error.code = atl_retention_parse(job->prune->prune_backups, &retention, &error);
+    if (error.code == ATL_OK && job->prune != NULL && !job->prune->dry_run)
+        error.code = plan_bin(stores, request, job, job->prune->for_good, &error);
     if (error.code != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else
@@ -194,12 +212,30 @@ static void handle_delete_snapshots(struct backup_stores *stores, struct atl_req
     if (job.store == NULL)
         return;
     if (backup_deletion_check(in, &error) != ATL_OK ||
+        plan_bin(stores, request, &job, in->for_good, &error) != ATL_OK ||
         backup_s3_check_job(stores->file, &job, &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else if (atl_request_is_preview(request))
-        backup_query_deletion(stores, request, job.store, in);
+        backup_query_deletion(stores, request, job.store, in, job.bin_days);
     else
         backup_job_reply(stores, request, atl_task_owner(request), &job);
+}
+
+static enum atl_code handle_restore_snapshots(struct backup_stores *stores, struct atl_request *request,
+                                              const Atoll__Bin__V1__RestoreRequest *in, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const struct atl_bin bin = atl_bin_from_cache(stores->agent->tree_cache, arena);
+    const struct atl_bin_entry *entry = atl_bin_find(&bin, in->entry);
+    auto job = pb_datastore_job();
+    if (entry == NULL || entry->record->store == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "entry", "the bin has no entry '%s'", in->entry);
+    ATL_TRY(atl_authorizer_require(stores->agent->authorizer, atl_request_principal(request),
+                                   atl_arena_format(arena, "/datastore/%s", entry->record->store),
+                                   (const char *const[]){"Datastore.Allocate", NULL}, err));
+    job.bin_entry = in->entry;
+    start_job(stores, request, entry->record->store, &job);
+    return ATL_OK;
 }
 
 static enum atl_code handle_change_owner(struct backup_stores *stores, struct atl_request *request,
@@ -241,12 +277,12 @@ ATL_HANDLERS(datastore_v1_Datastores, struct backup_stores, .List = backup_handl
              .Create = handle_create, .Connect = handle_connect, .Update = handle_update,
              .Delete = handle_delete, .DeletePreview = handle_delete, .Collect = handle_collect,
              .DeleteSnapshots = handle_delete_snapshots, .DeleteSnapshotsPreview = handle_delete_snapshots,
-             .Verify = handle_verify, .Prune = handle_prune, .Refresh = handle_refresh,
-             .CreateBucketSync = backup_handle_create_bucket_sync, .ChangeOwner_try = handle_change_owner,
-             .ListSyncs = backup_handle_list_syncs, .CreateSync = backup_handle_create_sync,
-             .UpdateSync = backup_handle_update_sync, .DeleteSync = backup_handle_delete_sync,
-             .RunSync = backup_handle_run_sync, .GetServer = handle_get_server,
-             .UpdateServer = handle_update_server);
+             .RestoreSnapshots_try = handle_restore_snapshots, .Verify = handle_verify, .Prune = handle_prune,
+             .Refresh = handle_refresh, .CreateBucketSync = backup_handle_create_bucket_sync,
+             .ChangeOwner_try = handle_change_owner, .ListSyncs = backup_handle_list_syncs,
+             .CreateSync = backup_handle_create_sync, .UpdateSync = backup_handle_update_sync,
+             .DeleteSync = backup_handle_delete_sync, .RunSync = backup_handle_run_sync,
+             .GetServer = handle_get_server, .UpdateServer = handle_update_server);
 
 void backup_serve_stores(struct backup_stores *stores)
 {

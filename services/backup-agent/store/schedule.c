@@ -11,6 +11,7 @@
 #include "io/zone.h"
 #include "store/stores.h"
 #include "task/request.h"
+#include "tree/bin.h"
 
 #define RUNNING "running"
 
@@ -46,6 +47,8 @@ static const char *type_of(const Atoll__Datastore__V1__Job *job)
         return BACKUP_TASK_REFRESH;
     if (job->deletion != NULL)
         return BACKUP_TASK_DELETE;
+    if (job->bin_entry != NULL)
+        return BACKUP_TASK_RETURN;
     if (job->move != NULL)
         return BACKUP_TASK_MOVE;
     if (job->change_owner != NULL)
@@ -59,7 +62,8 @@ static const char *type_of(const Atoll__Datastore__V1__Job *job)
 static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const Atoll__Datastore__V1__Job *job)
 {
     Atoll__Datastore__V1__Store *store = backup_find_store(file, job->store->store);
-    if (job->move != NULL || job->change_owner != NULL || job->deletion != NULL || job->remote_store != NULL)
+    if (job->move != NULL || job->change_owner != NULL || job->deletion != NULL || job->bin_entry != NULL ||
+        job->remote_store != NULL)
         return (struct run){0};
     if (job->sync != NULL) {
         Atoll__Datastore__V1__Sync *sync = backup_find_sync(file, store->store, job->sync->id);
@@ -137,12 +141,13 @@ static char *make_task_id(const Atoll__Datastore__V1__Job *job)
 }
 
 static enum atl_code start_task(struct backup_stores *stores, const Atoll__Datastore__V1__Job *job,
-                                const char *user, const uint8_t *request_id, char ret_upid[ATL_UPID_MAX],
+                                struct atl_task_start start, char ret_upid[ATL_UPID_MAX],
                                 struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *id = make_task_id(job);
-    const struct atl_task_start start = {
-        .type = type_of(job), .id = id, .user = user, .spec = &job->base, .request_id = request_id};
+    start.type = type_of(job);
+    start.id = id;
+    start.spec = &job->base;
     return atl_task_start(stores->agent->tasks, &start, ret_upid, err);
 }
 
@@ -152,12 +157,15 @@ void backup_job_reply(struct backup_stores *stores, struct atl_request *request,
     char upid[ATL_UPID_MAX];
     struct atl_error error = {0};
     struct run run = find_run(stores->file, job);
+    const struct atl_task_start start = {.user = user,
+                                         .request_id = atl_request_id(request),
+                                         .action = atl_request_principal(request)->action};
     bool is_single = job->verify == NULL && job->prune == NULL && !job->refresh;
     if (is_single && is_running(stores, run) &&
         !atl_task_known(stores->agent->tasks, atl_request_id(request)))
         (void)atl_fail(&error, ATL_E_CONFLICT, NULL, "this job is already running as task %s", *run.upid);
     if (error.code != ATL_OK || backup_s3_check_job(stores->file, job, &error) != ATL_OK ||
-        start_task(stores, job, user, atl_request_id(request), upid, &error) != ATL_OK) {
+        start_task(stores, job, start, upid, &error) != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;
     }
@@ -250,7 +258,12 @@ static bool start_if_due(struct backup_stores *stores, const Atoll__Datastore__V
     char upid[ATL_UPID_MAX];
     struct atl_error error = {0};
     atl_random_bytes_or_abort(request_id, sizeof request_id);
-    bool has_started = start_task(stores, job, "root@pam", request_id, upid, &error) == ATL_OK;
+    Atoll__Datastore__V1__Job scheduled = *job;
+    pb_datastore_job_set_is_scheduled(&scheduled, true);
+    pb_datastore_job_set_bin_days(&scheduled, atl_bin_days_from_cache(stores->agent->tree_cache));
+    bool has_started =
+        start_task(stores, &scheduled, (struct atl_task_start){.user = "root@pam", .request_id = request_id},
+                   upid, &error) == ATL_OK;
     if (!has_started) {
         ATL_FREE_AT_EXIT char *id = make_task_id(job);
         atl_log(ATL_ERROR, "store-job-failed", "cannot start %s of %s: %s", type_of(job), job->store->store,

@@ -17,6 +17,7 @@
 #define BACKUP_TASK_VERIFY  "storeverify"
 #define BACKUP_TASK_PRUNE   "storeprune"
 #define BACKUP_TASK_DELETE  "storedelete"
+#define BACKUP_TASK_RETURN  "storereturn"
 #define BACKUP_TASK_MOVE    "storemove"
 #define BACKUP_TASK_OWNER   "storeowner"
 #define BACKUP_TASK_REFRESH "storerefresh"

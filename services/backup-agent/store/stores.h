@@ -122,7 +122,7 @@ void backup_query_provider(struct backup_stores *stores, struct atl_request *req
 /* Answers the preview of a deletion. `deletion` lives as long as the request. */
 void backup_query_deletion(struct backup_stores *stores, struct atl_request *request,
                            const Atoll__Datastore__V1__Store *store,
-                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion);
+                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion, uint32_t bin_days);
 void backup_queries_done(struct backup_stores *stores);
 
 #endif

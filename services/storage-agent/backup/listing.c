@@ -72,7 +72,7 @@ static void add_binned_guests(struct guest_search *search)
     const struct atl_bin bin = atl_bin_from_cache(search->job->agent->tree_cache, &scratch);
     for (size_t i = 0; i < bin.count; i++) {
         const Atoll__Bin__V1__Record *record = bin.items[i].record;
-        if (atl_bin_is_volume(record) || record->config.len == 0)
+        if (!atl_bin_is_guest(record) || record->config.len == 0)
             continue;
         const char *identity = atl_guest_identity_read(record->config.data, record->config.len, 0, &scratch);
         add_deleted(search, &(struct atl_former_guest){.identity = identity, .time = record->time}, 0);
@@ -110,6 +110,8 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     struct atl_archive_name name;
     time_t when = (time_t)info->ctime;
     backup.volid = storage_volume_to_text(volume, backups->arena);
+    if (atl_list_has(&backups->hidden, backup.volid))
+        return true;
     backup.local_time = info->ctime + (localtime_r(&when, &local) != NULL ? local.tm_gmtoff : 0);
     if (info->protected || (!backups->only_former && origin.is_of_other))
         backup.mark = STORAGE_PROTECTED;

@@ -18,6 +18,7 @@ struct storage_backups {
     uint32_t vmid;    /* 0: all guests */
     struct atl_arena *arena;
     struct storage_present_guests guests; /* the backups of others under their ids count as protected */
+    struct atl_list hidden;               /* the backups in the bin, which are left out */
     bool only_former;                     /* lists only the backups of former guests; needs all guests */
     bool keeps_none;                      /* of those, whatever the retention is */
 

@@ -8,7 +8,9 @@
 #include "backup/rights.h"
 #include "backup/server.h"
 #include "bus/handlers.h"
+#include "drivers/bin_files.h"
 #include "drivers/pbs.h"
+#include "volumes/bin.h"
 
 constexpr int LOG_MAX = 4 << 20;
 
@@ -157,43 +159,81 @@ static Atoll__Backup__V1__ListBackupsReply *answer_backups(struct storage_job *j
     return reply;
 }
 
+/* Prepares the listing in the loop, as job->extra. Returns NULL if it has failed the request. */
+static struct storage_backups *begin_listing(struct storage_job *job, const char *storage, uint32_t vmid)
+{
+    if (storage_job_storage(job, storage, STORAGE_BACKUP) != ATL_OK) {
+        storage_job_fail(job);
+        return NULL;
+    }
+    struct storage_backups *backups = atl_arena_new(&job->arena, struct storage_backups);
+    *backups = (struct storage_backups){.storage = job->storage,
+                                        .driver = job->driver,
+                                        .vmid = vmid,
+                                        .arena = &job->arena,
+                                        .hidden = storage_job_hidden_backups(job)};
+    job->extra = backups;
+    return backups;
+}
+
 static void list_backups(struct storage_job *job)
 {
-    const Atoll__Backup__V1__ListBackupsRequest *list = (const void *)job->input;
-    struct storage_backups backups = {
-        .storage = job->storage, .driver = job->driver, .vmid = list->vmid, .arena = &job->arena};
-    job->code = storage_backups_list(&backups, NULL, &job->err);
-    answer_backups(job, &backups, false);
+    job->code = storage_backups_list(job->extra, NULL, &job->err);
+    answer_backups(job, job->extra, false);
 }
 
 static void handle_list(struct storage_agent *agent, struct atl_request *request,
                         const Atoll__Backup__V1__ListBackupsRequest *in)
 {
     struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
-    if (job != NULL)
-        submit_on_storage(job, in->storage, list_backups);
+    if (job != NULL && begin_listing(job, in->storage, in->vmid) != NULL)
+        storage_job_submit(job, list_backups);
+}
+
+struct guest_pruning { /* in the job's arena */
+    struct storage_backups *backups;
+    struct storage_bin_deletion deletion;
+};
+
+/*
+ * A job's ordinary prune removes one backup for the one that it has made, and skips the bin. More go only if
+ * the retention was shortened. An API token could repeat its backup until no older one is left.
+ */
+static bool prunes_into_bin(const struct guest_pruning *op)
+{
+    const struct storage_backups *backups = op->backups;
+    struct atl_upid task;
+    size_t marked = 0;
+    for (size_t i = 0; i < backups->count; i++)
+        marked += backups->items[i].mark == STORAGE_REMOVE;
+    const bool is_by_token =
+        atl_upid_from_text(op->deletion.task ?: "", &task, NULL) == ATL_OK && strchr(task.user, '!') != NULL;
+    return marked > (is_by_token ? 0U : 1U) && storage_check_may_delete(backups->storage, NULL) == ATL_OK &&
+           storage_bin_judge_files(&op->deletion, storage_bin_marked_bytes(backups->items, backups->count)) ==
+               ATL_BIN_IS_KEPT;
 }
 
 static void prune_guest(struct storage_job *job)
 {
     const Atoll__Backup__V1__PruneGuestRequest *prune = (const void *)job->input;
-    struct storage_backups backups = {.storage = job->storage,
-                                      .driver = job->driver,
-                                      .kind = prune->kind,
-                                      .vmid = prune->vmid,
-                                      .arena = &job->arena,
-                                      .guests = *(const struct storage_present_guests *)job->extra};
+    const struct guest_pruning *op = job->extra;
+    struct storage_backups *backups = op->backups;
     const char *retention =
         prune->retention ?: storage_retention_text(storage_settings(job->storage), NULL, &job->arena);
     if (job->driver == &storage_driver_pbs) /* a backup to it has just ended */
         pbs_note_answer(job->storage);
-    job->code = storage_backups_list(&backups, retention, &job->err);
-    char **refusals = atl_arena_array(&job->arena, char *, backups.count + 1);
+    job->code = storage_backups_list(backups, retention, &job->err);
+    const bool uses_bin = job->code == ATL_OK && prunes_into_bin(op);
+    const enum atl_code kept = uses_bin
+                                   ? storage_bin_keep_backups(&op->deletion, backups->items, backups->count,
+                                                              &job->arena, &(struct atl_list){}, &job->err)
+                                   : ATL_OK;
+    char **refusals = atl_arena_array(&job->arena, char *, backups->count + 1);
     size_t refusal_count = 0;
-    for (size_t i = 0; i < backups.count && job->code == ATL_OK; i++) {
-        struct storage_backup *backup = &backups.items[i];
+    for (size_t i = 0; i < backups->count && job->code == ATL_OK; i++) {
+        struct storage_backup *backup = &backups->items[i];
         if (backup->mark == STORAGE_REMOVE)
-            job->code = storage_backups_remove(&backups, backup, &job->err);
+            job->code = uses_bin ? kept : storage_backups_remove(backups, backup, &job->err);
         if (job->code == ATL_E_CONFLICT) {
             refusals[refusal_count++] =
                 atl_arena_format(&job->arena, "cannot prune %s: %s", backup->volid, job->err.text);
@@ -201,7 +241,7 @@ static void prune_guest(struct storage_job *job)
             job->code = ATL_OK;
         }
     }
-    Atoll__Backup__V1__ListBackupsReply *reply = answer_backups(job, &backups, true);
+    Atoll__Backup__V1__ListBackupsReply *reply = answer_backups(job, backups, true);
     reply->refusal = refusals;
     reply->n_refusal = refusal_count;
 }
@@ -209,13 +249,24 @@ static void prune_guest(struct storage_job *job)
 static void handle_prune(struct storage_agent *agent, struct atl_request *request,
                          const Atoll__Backup__V1__PruneGuestRequest *in)
 {
+    const struct atl_principal *caller = atl_request_principal(request);
     struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
-    if (job == NULL)
+    struct storage_backups *backups = job != NULL ? begin_listing(job, in->storage, in->vmid) : NULL;
+    if (backups == NULL)
         return;
-    const struct storage_present_guests guests = storage_find_present_guests(job, in->vmid);
-    job->extra = atl_arena_copy(&job->arena, &guests, sizeof guests);
+    backups->kind = atl_arena_strdup(&job->arena, in->kind);
+    backups->guests = storage_find_present_guests(job, in->vmid);
+    const struct guest_pruning op = {
+        .backups = backups,
+        .deletion = {.storage = job->storage,
+                     .driver = job->driver,
+                     .days = atl_bin_days_from_cache(agent->tree_cache),
+                     .gives_way = true,
+                     .task = atl_arena_copy_text(&job->arena, caller->task),
+                     .action = atl_arena_copy_text(&job->arena, caller->action)}};
+    job->extra = atl_arena_copy(&job->arena, &op, sizeof op);
     job->is_slow = true;
-    submit_on_storage(job, in->storage, prune_guest);
+    storage_job_submit(job, prune_guest);
 }
 
 /* --- Annotate --- */

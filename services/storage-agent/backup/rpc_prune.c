@@ -5,9 +5,11 @@
 #include "backup/listing.h"
 #include "backup/rights.h"
 #include "bus/handlers.h"
+#include "drivers/bin_files.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 #include "task/preview.h"
+#include "volumes/bin.h"
 
 static const char *retention_of(struct storage_job *job)
 {
@@ -25,6 +27,7 @@ static struct storage_backups select_backups(struct storage_job *job)
                                     .arena = &job->arena,
                                     .guests =
                                         storage_find_present_guests(job, prune->former ? 0 : prune->vmid),
+                                    .hidden = storage_job_hidden_backups(job),
                                     .only_former = prune->former,
                                     .keeps_none = prune->former && prune->prune_backups == NULL};
 }
@@ -158,6 +161,9 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
     spec.n_guest = selected.guests.count;
     spec.deleted = selected.guests.deleted.items;
     spec.n_deleted = selected.guests.deleted.count;
+    pb_storage_prune_job_set_hidden(&spec, selected.hidden.items, selected.hidden.count);
+    pb_storage_prune_job_set_bin_days(&spec, atl_bin_days_from_cache(agent->tree_cache));
+    pb_storage_prune_job_set_for_good(&spec, prune->for_good);
     pb_storage_prune_job_set_only_former(&spec, selected.only_former);
     pb_storage_prune_job_set_keeps_none(&spec, selected.keeps_none);
     pb_storage_prune_job_set_vmid(&spec, prune->vmid);
@@ -202,7 +208,8 @@ static enum atl_code remove_marked(struct atl_task *task, const struct storage_b
 }
 
 static enum atl_code mark_for_task(struct atl_task *task, struct atl_arena *arena,
-                                   struct storage_backups *backups, struct atl_error *err)
+                                   struct storage_backups *backups, struct storage_bin_deletion *ret_deletion,
+                                   struct atl_error *err)
 {
     const Atoll__Storage__V1__PruneJob *job = NULL;
     ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__prune_job, &job, err));
@@ -215,6 +222,10 @@ static enum atl_code mark_for_task(struct atl_task *task, struct atl_arena *aren
                                         .arena = arena,
                                         .only_former = job->only_former,
                                         .keeps_none = job->keeps_none};
+    *ret_deletion = storage_task_deletion(task, target, job->bin_days);
+    ret_deletion->is_for_good = job->for_good;
+    for (size_t i = 0; i < job->n_hidden; i++)
+        atl_list_add(&backups->hidden, job->hidden[i], arena);
     for (size_t i = 0; i < job->n_guest; i++)
         storage_present_guests_add(&backups->guests, job->guest[i], arena);
     for (size_t i = 0; i < job->n_deleted; i++)
@@ -230,22 +241,45 @@ enum atl_code storage_prune_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_backups backups = {0};
-    ATL_TRY(mark_for_task(task, &arena, &backups, err));
-    return remove_marked(task, &backups, err);
+    struct storage_bin_deletion deletion = {};
+    struct atl_list entries = {};
+    ATL_TRY(mark_for_task(task, &arena, &backups, &deletion, err));
+    const enum atl_bin_fate fate =
+        storage_bin_judge_files(&deletion, storage_bin_marked_bytes(backups.items, backups.count));
+    if (fate != ATL_BIN_IS_KEPT) {
+        atl_task_log(task, "the backups are deleted for good: %s", atl_bin_fate_to_text(fate));
+        return remove_marked(task, &backups, err);
+    }
+
+    size_t removed = 0;
+    ATL_TRY(storage_bin_keep_backups(&deletion, backups.items, backups.count, &arena, &entries, err));
+    for (size_t i = 0; i < backups.count; i++) {
+        if (backups.items[i].mark != STORAGE_REMOVE)
+            continue;
+        atl_task_log(task, "removed '%s'", backups.items[i].volid);
+        removed++;
+    }
+    atl_task_log(task, "removed %zu of %zu backups", removed, backups.count);
+    if (entries.count > 0)
+        atl_task_log(task, "they are in the bin as %s", atl_list_to_text(&entries, &arena));
+    return ATL_OK;
 }
 
 enum atl_code storage_prune_preview(struct atl_task *task, struct atl_error *err)
 {
     struct atl_preview *preview = atl_task_preview(task);
     struct storage_backups backups = {0};
-    ATL_TRY(mark_for_task(task, preview->arena, &backups, err));
+    struct storage_bin_deletion deletion = {};
+    ATL_TRY(mark_for_task(task, preview->arena, &backups, &deletion, err));
+    const enum atl_bin_fate fate =
+        storage_bin_judge_files(&deletion, storage_bin_marked_bytes(backups.items, backups.count));
     for (size_t i = 0; i < backups.count; i++) {
         const struct storage_backup *backup = &backups.items[i];
+        struct atl_preview_item item = {
+            .code = "backup", .vmid = backup->vmid, .volid = backup->volid, .time = backup->time};
+        storage_bin_describe_fate(&deletion, fate, &item);
         if (backup->mark == STORAGE_REMOVE)
-            atl_preview_add_removed(preview, (struct atl_preview_item){.code = "backup",
-                                                                       .vmid = backup->vmid,
-                                                                       .volid = backup->volid,
-                                                                       .time = backup->time});
+            atl_preview_add_removed(preview, item);
     }
     return ATL_OK;
 }

@@ -15,10 +15,10 @@
 #include "core/lun.h"
 #include "pure/base/text.h"
 #include "pure/codec/json_write.h"
-#include "pure/config/cluster_options.h"
 #include "remains/remains.h"
 #include "storage.h"
 #include "task/preview.h"
+#include "volumes/bin.h"
 #include "worker/worker.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};
@@ -372,10 +372,11 @@ static void on_content_listed(struct storage_job *job)
     auto reply = pb_storage_list_content_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__ContentRow *, content->count + 1);
     struct storage_inventory *owners = NULL;
+    const struct atl_list hidden = storage_job_hidden_backups(job);
     bool has_backup = false;
     for (size_t i = 0; i < content->count; i++) {
         has_backup = has_backup || atl_text_is(content->rows[i]->content, "backup");
-        if (may_list(job, i, &owners))
+        if (!atl_list_has(&hidden, content->rows[i]->volid) && may_list(job, i, &owners))
             reply->entry[reply->n_entry++] = content->rows[i];
     }
     if (has_backup)
@@ -625,10 +626,8 @@ static void start_removal(struct storage_job *job)
                                                    storage_health_peek(job->storage, &usage) &&
                                                    !usage.needs_lock && !usage.wipes);
     spec.volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
-    const struct atl_file *options = atl_tree_cache_get(job->agent->tree_cache, "datacenter.cfg");
-    const uint32_t bin_days = atl_cluster_bin_days(options != NULL ? options->bytes : NULL);
-    pb_storage_remove_job_set_tries_bin(&spec, !remove->for_good && bin_days > 0 && job->volume.vmid != 0 &&
-                                                   job->volume.content != STORAGE_BACKUP);
+    const uint32_t bin_days = atl_bin_days_from_cache(job->agent->tree_cache);
+    pb_storage_remove_job_set_tries_bin(&spec, !remove->for_good && bin_days > 0);
     pb_storage_remove_job_set_bin_days(&spec, bin_days);
     const char *id = job->volume.vmid != 0
                          ? atl_arena_format(&job->arena, "%u@%s", job->volume.vmid, job->volume.storage)

@@ -23,6 +23,7 @@
 #include "storage.h"
 #include "stream/stream.h"
 #include "task/request.h"
+#include "tree/bin.h"
 
 constexpr int STREAMS_MAX = 64;
 constexpr int HANDSHAKES_MAX = 64;
@@ -559,6 +560,7 @@ void storage_rpc_upload(struct storage_agent *agent, struct atl_request *request
     spec.filename = upload->filename;
     pb_storage_copy_job_set_uploader(&spec, request_user(request));
     pb_storage_copy_job_set_may_delete(&spec, storage_job_may_allocate(job, upload->storage));
+    pb_storage_copy_job_set_bin_days(&spec, atl_bin_days_from_cache(agent->tree_cache));
     char upid[ATL_UPID_MAX] = "";
     job->code = storage_task_begin(agent, request, "imgcopy", "", &spec.base, upid, &job->err);
     if (job->code != ATL_OK) {

@@ -281,7 +281,7 @@ void storage_inventory_add_bin(struct storage_inventory *inventory, const struct
 {
     for (size_t i = 0; inventory->request->volid == NULL && i < bin->count; i++) {
         const Atoll__Bin__V1__Record *record = bin->items[i].record;
-        if (atl_bin_state_of(record) != ATL_BIN_KEPT || atl_bin_is_volume(record) ||
+        if (atl_bin_state_of(record) != ATL_BIN_KEPT || !atl_bin_is_guest(record) ||
             atl_bin_access_of(record, inventory->subject) != ATL_BIN_OWNED)
             continue;
         struct atl_former_guest kept = atl_former_guest_from_file(record->type, record->config.data,

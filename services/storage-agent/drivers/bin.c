@@ -14,20 +14,35 @@ struct bin_session {
     const struct storage_definition *storage;
     struct atl_bin_place place;
     struct atl_arena arena;
-    struct atl_loop *loop;
-    struct atl_bus *bus; /* its own, because the caller is a thread or a task */
+    struct storage_bin_bus own;
     struct storage_bin_volume_lock lock;
     struct atl_bin bin;
     uint64_t freed_bytes;
 };
 
+enum atl_code storage_bin_open_bus(struct storage_bin_bus *own, struct atl_error *err)
+{
+    own->loop = atl_loop_new();
+    const struct atl_bus_options options = {.loop = own->loop,
+                                            .service = "storage-agent",
+                                            .node = storage_process_node(),
+                                            .run_dir = storage_process_run_dir(),
+                                            .client_only = true};
+    return atl_bus_open(&options, &own->bus, err);
+}
+
+void storage_bin_close_bus(struct storage_bin_bus *own)
+{
+    if (own->bus != NULL)
+        atl_bus_close(&own->bus);
+    if (own->loop != NULL)
+        atl_loop_free(ATL_STEAL(own->loop));
+}
+
 static void close_session(struct bin_session *session)
 {
     storage_bin_volume_unlock(&session->lock);
-    if (session->bus != NULL)
-        atl_bus_close(&session->bus);
-    if (session->loop != NULL)
-        atl_loop_free(ATL_STEAL(session->loop));
+    storage_bin_close_bus(&session->own);
     atl_arena_done(&session->arena);
 }
 #define SESSION_AT_EXIT ATL_CLEANUP(close_session)
@@ -37,16 +52,10 @@ static enum atl_code open_session(struct bin_session *session, const struct stor
 {
     session->storage = storage;
     session->place = (struct atl_bin_place){storage->id, storage_process_node()};
-    session->loop = atl_loop_new();
-    const struct atl_bus_options options = {.loop = session->loop,
-                                            .service = "storage-agent",
-                                            .node = storage_process_node(),
-                                            .run_dir = storage_process_run_dir(),
-                                            .client_only = true};
-    ATL_TRY(atl_bus_open(&options, &session->bus, err));
+    ATL_TRY(storage_bin_open_bus(&session->own, err));
     if (locks)
         ATL_TRY(storage_bin_volume_lock(storage->id, &session->lock, err));
-    return atl_bin_list_wait(session->bus, &session->arena, &session->bin, err);
+    return atl_bin_list_wait(session->own.bus, &session->arena, &session->bin, err);
 }
 
 /* The jobs of other storages change the record at the same time. */
@@ -57,10 +66,10 @@ static enum atl_code forget_volume(struct bin_session *session, struct atl_bin_e
         for (size_t i = entry->record->n_volume; i > 0; i--)
             if (strcmp(entry->record->volume[i - 1]->kept, kept) == 0)
                 atl_bin_drop_volume(entry->record, i - 1);
-        enum atl_code code = atl_bin_write_wait(session->bus, entry, err);
+        enum atl_code code = atl_bin_write_wait(session->own.bus, entry, err);
         if (code != ATL_E_CONFLICT || conflicts == CONFLICTS_MAX)
             return code;
-        code = atl_bin_get_wait(session->bus, entry->record->id, &session->arena, entry, err);
+        code = atl_bin_get_wait(session->own.bus, entry->record->id, &session->arena, entry, err);
         if (code != ATL_OK)
             return code == ATL_E_ABSENT ? ATL_OK : code;
     }
@@ -79,7 +88,13 @@ static enum atl_code remove_volumes(struct bin_session *session, struct atl_bin_
         if (!atl_bin_volume_is_at(entry->record, recorded, session->place))
             continue;
         ATL_TRY(storage_bin_volume_of(recorded, &volume, err));
-        ATL_TRY(driver->remove(session->storage, &volume, &existed, err));
+        /* A backup that somebody has protected on its server stays, and the lists show it again. */
+        const enum atl_code code = driver->remove(session->storage, &volume, &existed, err);
+        struct storage_info info = {};
+        if (code != ATL_OK &&
+            (volume.content != STORAGE_BACKUP ||
+             driver->inspect(session->storage, &volume, &info, NULL) != ATL_OK || !info.protected))
+            return code;
         session->freed_bytes += recorded->used_bytes;
         ATL_TRY(forget_volume(session, entry, recorded->kept, err));
         i = 0;
@@ -94,7 +109,7 @@ static enum atl_code remove_early(struct bin_session *session, struct atl_bin_en
     enum atl_code code = ATL_OK;
     if (atl_bin_state_of(entry->record) == ATL_BIN_KEPT) {
         atl_bin_set_state(entry->record, ATL_BIN_REMOVING);
-        code = atl_bin_write_wait(session->bus, entry, err);
+        code = atl_bin_write_wait(session->own.bus, entry, err);
         if (code == ATL_OK)
             atl_log(ATL_WARNING, "bin-removed-early", "entry %s leaves the bin early: storage '%s' %s",
                     entry->record->id, session->storage->id, reason);
@@ -112,8 +127,7 @@ static enum atl_code give_way(struct bin_session *session, struct atl_bin_entry 
 {
     uint32_t random = 0;
     atl_random_bytes_or_abort(&random, sizeof random);
-    const char *id =
-        atl_arena_format(&session->arena, "%" PRIu32 "-%06" PRIx32, entry->record->vmid, random >> 8);
+    const char *id = atl_bin_make_id(entry->record->vmid, random, &session->arena);
     struct atl_bin_entry part = {0};
     if (atl_bin_state_of(entry->record) == ATL_BIN_KEPT)
         part.record = atl_bin_split(entry->record, session->place, id, &session->arena);
@@ -124,7 +138,7 @@ static enum atl_code give_way(struct bin_session *session, struct atl_bin_entry 
     atl_txn_init(&txn);
     atl_bin_put(&txn, entry);
     atl_bin_put(&txn, &part);
-    ATL_TRY(atl_txn_send_wait(session->bus, &txn, 0, &part.revision, err));
+    ATL_TRY(atl_txn_send_wait(session->own.bus, &txn, 0, &part.revision, err));
     entry->revision = part.revision;
     atl_log(ATL_WARNING, "bin-removed-early", "entry %s loses its volumes on one storage: storage '%s' %s",
             entry->record->id, session->storage->id, reason);

@@ -12,6 +12,14 @@
 #include "pure/guest/bin.h"
 #include "worker/worker.h"
 
+/* A bus of its own, for a thread or a task. It starts zeroed. Close it also after a failure. */
+struct storage_bin_bus {
+    struct atl_loop *loop;
+    struct atl_bus *bus;
+};
+enum atl_code storage_bin_open_bus(struct storage_bin_bus *own, struct atl_error *err);
+void storage_bin_close_bus(struct storage_bin_bus *own);
+
 /* Removes unpacked templates, and then entries, until usage->avail_bytes reaches `bytes`. Updates it. Removes
  * no entry if the bin is too small. */
 void storage_bin_make_room(const struct storage_definition *storage, uint64_t bytes,

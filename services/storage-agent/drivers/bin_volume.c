@@ -34,12 +34,17 @@ enum atl_code storage_bin_volume_of(const Atoll__Bin__V1__Volume *recorded, stru
                                     struct atl_error *err)
 {
     ATL_TRY(storage_volume_parse(recorded->volid, NULL, ret_volume, err));
-    if (!atl_text_begins(recorded->kept, ATL_BIN_PREFIX) || !storage_file_name_ok(recorded->kept) ||
-        (ret_volume->content != STORAGE_IMAGES && ret_volume->content != STORAGE_ROOTDIR))
+    if (ret_volume->content == STORAGE_BACKUP && strcmp(recorded->kept, recorded->volid) == 0)
+        return ATL_OK;
+    const bool is_disk = ret_volume->content == STORAGE_IMAGES || ret_volume->content == STORAGE_ROOTDIR;
+    if (!atl_text_begins(recorded->kept, is_disk ? ATL_BIN_PREFIX : STORAGE_BIN_FILE_PREFIX) ||
+        !storage_file_name_ok(recorded->kept + !is_disk) ||
+        !atl_copy(ret_volume->file, sizeof ret_volume->file, recorded->kept))
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not the name of a kept volume", recorded->kept);
-    (void)atl_copy(ret_volume->file, sizeof ret_volume->file, recorded->kept); /* both fit */
-    (void)atl_copy(ret_volume->name, sizeof ret_volume->name, recorded->kept);
-    ret_volume->vmid = ATL_BIN_VMID;
+    (void)atl_copy(ret_volume->name, sizeof ret_volume->name, recorded->kept); /* it is longer than `file` */
+    ret_volume->vmid = is_disk ? ATL_BIN_VMID : 0;
+    if (!is_disk)
+        ret_volume->format = STORAGE_RAW; /* nothing reads its content */
     return ATL_OK;
 }
 

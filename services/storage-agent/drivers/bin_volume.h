@@ -6,6 +6,9 @@
 #include "drivers/driver.h"
 #include "pure/guest/bin.h"
 
+/* A kept ISO image, template or snippet has this name, followed by the id of its entry. */
+#define STORAGE_BIN_FILE_PREFIX ".bin-"
+
 bool storage_bin_volume_can_rename(const struct storage_definition *storage,
                                    const struct storage_volume *volume);
 

@@ -190,6 +190,9 @@ struct storage_driver {
      * refuses. */
     enum atl_code (*remove)(const struct storage_definition *storage, const struct storage_volume *volume,
                             bool *ret_existed, struct atl_error *err);
+    /* Fails as remove() would if the storage's account may not delete the backup. May be NULL. */
+    enum atl_code (*check_removal)(const struct storage_definition *storage,
+                                   const struct storage_volume *volume, struct atl_error *err);
     enum atl_code (*grow)(const struct storage_definition *storage, const struct storage_volume *volume,
                           uint64_t size_bytes, uint64_t *ret_size, struct atl_error *err);
     /* Replaces grow() while a guest has the volume open, and leaves an image in it alone. May be NULL. */

@@ -331,6 +331,18 @@ static struct storage_location pbs_locate(const struct storage_definition *stora
                                  repository.port, repository.datastore, volume->name + strlen("backup/"))};
 }
 
+/* A server checks the account's rights first. So it asks to delete the group's snapshot from 1970. */
+static enum atl_code pbs_check_removal(const struct storage_definition *storage,
+                                       const struct storage_volume *volume, struct atl_error *err)
+{
+    ATL_PBS_CLIENT_AT_EXIT struct atl_pbs_client *client = NULL;
+    struct atl_pbs_snapshot snapshot;
+    ATL_TRY(connect_for(storage, volume, &snapshot, &client, err));
+    snapshot.time = 1;
+    const enum atl_code answer = atl_pbs_delete_snapshot(client, &snapshot, err);
+    return answer == ATL_E_DENIED ? explain(storage, answer, err) : ATL_OK;
+}
+
 static enum atl_code pbs_remove(const struct storage_definition *storage, const struct storage_volume *volume,
                                 bool *ret_existed, struct atl_error *err)
 {
@@ -462,6 +474,7 @@ const struct storage_driver storage_driver_pbs = {
     .inspect = pbs_inspect,
     .open = pbs_open,
     .remove = pbs_remove,
+    .check_removal = pbs_check_removal,
     .locate = pbs_locate,
     .mark = pbs_mark,
     .plan_backup = pbs_plan_backup,

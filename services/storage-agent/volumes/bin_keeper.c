@@ -44,6 +44,15 @@ const struct atl_bin *storage_bin_keeper_entries(struct storage_bin_keeper *keep
     return &keeper->bin;
 }
 
+struct atl_list storage_job_hidden_backups(struct storage_job *job)
+{
+    struct atl_list hidden = atl_bin_list_backups(storage_bin_keeper_entries(job->agent->bin_keeper),
+                                                  job->storage->id, job->agent->node, &job->arena);
+    for (size_t i = 0; i < hidden.count; i++)
+        hidden.items[i] = atl_arena_strdup(&job->arena, hidden.items[i]);
+    return hidden;
+}
+
 static bool has_left(const struct storage_agent *agent, const char *node)
 {
     const struct atl_directory *directory = agent->program->directory;
@@ -62,7 +71,8 @@ static void watch_storage(struct storage_job *job)
 {
     struct watch_op *op = job->extra;
     struct storage_usage usage = {0};
-    if (job->driver->activate(job->storage, NULL) != ATL_OK)
+    if ((job->driver->is_backup_server && op->marked.count == 0) ||
+        job->driver->activate(job->storage, NULL) != ATL_OK)
         return;
     if (op->marked.count > 0) {
         job->code = storage_bin_remove(job->storage, &op->marked, &job->err);

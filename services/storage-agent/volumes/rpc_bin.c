@@ -252,7 +252,8 @@ static void rpc_move_out(struct storage_agent *agent, struct atl_request *reques
 }
 
 ATL_HANDLERS(storage_v1_BinVolumes, struct storage_agent, .Examine = rpc_examine, .MoveIn = rpc_move_in,
-             .FindPlace = rpc_find_place, .MoveOut = rpc_move_out);
+             .FindPlace = rpc_find_place, .MoveOut = rpc_move_out, .Overwrite = storage_rpc_overwrite,
+             .RestoreFiles = storage_rpc_restore_files);
 
 void storage_serve_bin(struct storage_agent *agent)
 {

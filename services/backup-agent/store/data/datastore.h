@@ -15,6 +15,7 @@
 
 #define BACKUP_SESSIONS   ".atoll/sessions"
 #define BACKUP_TRASH      ".atoll/trash"
+#define BACKUP_BIN        ".atoll/bin" /* a folder for each entry of the bin; see ../work/bin.c */
 #define BACKUP_GC_LOCK    ".atoll/gc.lock"
 #define BACKUP_SWEEP_LOCK ".atoll/sweep.lock"
 #define BACKUP_EDIT_LOCK  ".atoll/edit.lock"
@@ -141,6 +142,10 @@ enum atl_code backup_snapshot_edit(const struct backup_store *store, const struc
                                    const struct backup_snapshot_edit *edit, struct atl_error *err);
 enum atl_code backup_snapshot_remove(const struct backup_store *store, const struct backup_ref *ref,
                                      struct atl_error *err);
+
+/* Moves the snapshot to this path of the store, with the checks and the locks of a removal. */
+enum atl_code backup_snapshot_move_away(const struct backup_store *store, const struct backup_ref *ref,
+                                        const char *target, struct atl_error *err);
 
 /* Fills ret_name with a name that no other session or trash folder has. */
 constexpr int BACKUP_UNIQUE_NAME_SIZE = ATL_PBS_DIGEST_TEXT_SIZE;

@@ -131,8 +131,8 @@ enum atl_code backup_snapshot_edit(const struct backup_store *store, const struc
 }
 
 /* The rename must be durable before a garbage collection misses the snapshot and removes its chunks. */
-static enum atl_code move_to_trash(const struct backup_store *store, const struct backup_ref *ref,
-                                   const char *trash, struct atl_error *err)
+enum atl_code backup_snapshot_move_away(const struct backup_store *store, const struct backup_ref *ref,
+                                        const char *target, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *folder = backup_snapshot_path(ref, NULL);
     ATL_FREE_AT_EXIT char *group = backup_group_path(ref, NULL);
@@ -148,7 +148,7 @@ static enum atl_code move_to_trash(const struct backup_store *store, const struc
         return code;
     if (backup_snapshot_is_protected(store, ref))
         return atl_fail(err, ATL_E_STATE, NULL, "snapshot '%s' is protected", folder);
-    if (renameat(store->fd, folder, store->fd, trash) != 0)
+    if (renameat(store->fd, folder, store->fd, target) != 0)
         return backup_fail_errno(err, "remove", folder);
     code = backup_path_sync(store->fd, group, err);
     return code == ATL_E_ABSENT ? ATL_OK : code; /* another process has removed the empty group */
@@ -160,7 +160,7 @@ enum atl_code backup_snapshot_remove(const struct backup_store *store, const str
     char name[BACKUP_UNIQUE_NAME_SIZE];
     backup_unique_name(name);
     ATL_FREE_AT_EXIT char *trash = atl_format(BACKUP_TRASH "/%s", name);
-    ATL_TRY(move_to_trash(store, ref, trash, err));
+    ATL_TRY(backup_snapshot_move_away(store, ref, trash, err));
     backup_store_note_garbage(store);
     backup_folder_remove(store->fd, trash);
     backup_group_tidy(store, ref);

@@ -62,7 +62,8 @@ int main(int argc, char **argv)
         {BACKUP_TASK_GC, backup_run_task},      {BACKUP_TASK_VERIFY, backup_run_task},
         {BACKUP_TASK_PRUNE, backup_run_task},   {BACKUP_TASK_SYNC, backup_run_task},
         {BACKUP_TASK_MOVE, backup_run_task},    {BACKUP_TASK_OWNER, backup_run_task},
-        {BACKUP_TASK_REFRESH, backup_run_task}, {BACKUP_TASK_DELETE, backup_run_task}};
+        {BACKUP_TASK_REFRESH, backup_run_task}, {BACKUP_TASK_DELETE, backup_run_task},
+        {BACKUP_TASK_RETURN, backup_run_task}};
     struct atl_error error = {0};
     if (atl_task_is_worker(argc, argv))
         return atl_task_main(argc, argv, types, ATL_COUNT(types));

@@ -9,6 +9,7 @@
 #include "store/s3/s3.h"
 #include "store/state.h"
 #include "store/sync/sync.h"
+#include "store/work/bin.h"
 
 constexpr int ANY_VMID = 100;
 
@@ -60,6 +61,12 @@ static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datas
     return backup_sync(work, sync, &repository, err);
 }
 
+static enum atl_code delete_for_job(const struct backup_work *work, const Atoll__Datastore__V1__Job *job,
+                                    struct atl_error *err)
+{
+    return backup_delete_snapshots(work, job->deletion, err);
+}
+
 enum atl_code backup_run_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -81,7 +88,9 @@ enum atl_code backup_run_task(struct atl_task *task, struct atl_error *err)
     if (job->sync != NULL)
         return run_sync(&work, job, &arena, err);
     if (job->deletion != NULL)
-        return backup_delete_snapshots(&work, job->deletion, err);
+        return backup_bin_run(&work, job, delete_for_job, err);
+    if (job->bin_entry != NULL)
+        return backup_bin_restore(&work, job->bin_entry, err);
     if (job->move != NULL)
         return backup_move_for_job(&work, job->move, err);
     if (job->change_owner != NULL)
@@ -89,7 +98,8 @@ enum atl_code backup_run_task(struct atl_task *task, struct atl_error *err)
     if (job->verify != NULL)
         return backup_verify_for_job(&work, job->verify, err);
     if (job->prune != NULL)
-        return backup_prune_for_job(&work, job, err);
+        return backup_bin_run(&work, job, backup_prune_for_job, err);
     (void)unlink(store.garbage_marker);
+    ATL_TRY(backup_bin_tidy(&work, err));
     return backup_collect(&work, err);
 }

@@ -112,10 +112,10 @@ static enum atl_code mark_index(struct collection *collection, const char *path,
 }
 
 /* Walks the folders instead of listing snapshots: an index counts even if we do not accept its name. */
-static enum atl_code mark_indexes(struct collection *collection, struct atl_error *err)
+static enum atl_code mark_indexes(struct collection *collection, const char *roots, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_list folders = atl_list_from_text("ct,host,ns,vm", &arena);
+    struct atl_list folders = atl_list_from_text(roots, &arena);
     struct atl_list indexes = {0};
     for (size_t i = 0; i < folders.count; i++)
         ATL_TRY(scan_folder(collection->store->fd, folders.items[i], &arena, &folders, &indexes, err));
@@ -276,7 +276,9 @@ enum atl_code backup_collect(const struct backup_work *work, struct atl_error *e
     if (code == ATL_OK)
         code = remove_leftovers(work->store, err);
     if (code == ATL_OK)
-        code = mark_indexes(&collection, err);
+        code = mark_indexes(&collection, "ct,host,ns,vm", err);
+    if (code == ATL_OK) /* afterwards, so that it finds a snapshot that has moved there meanwhile */
+        code = mark_indexes(&collection, BACKUP_BIN, err);
     if (code == ATL_OK)
         code = await_removals(work->store, err);
     if (code == ATL_OK)
