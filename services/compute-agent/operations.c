@@ -3,7 +3,7 @@
 
 #include "backup/ct_backup.h"
 #include "ct/journal.h"
-#include "operation/rollback.h"
+#include "operation/return.h"
 #include "pure/base/text.h"
 #include "vm/volumes/operation.h"
 
@@ -28,6 +28,7 @@ static const struct {
     {"vm,ct", &compute_snapshot_operation},
     {"vm,ct", &compute_delete_snapshot_operation},
     {"vm,ct", &compute_rollback_operation},
+    {"vm,ct", &compute_return_operation},
     {"vm,ct", &compute_template_operation},
     {"vm", &compute_keep_state_operation},
     {"vm", &compute_move_operation},

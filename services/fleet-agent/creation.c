@@ -1,5 +1,6 @@
 /* Creates the guest of a member, and gives it the settings of the fleet. */
 #include "agent.h"
+#include "atoll/bin/v1/bin.msg.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "atoll/guest/v1/launch.msg.h"
 #include "atoll/lxc/v1/launch.msg.h"
@@ -110,7 +111,15 @@ static enum atl_code clone_source(const struct fleet_job *job, const char *notes
 static enum atl_code request_guest(const struct fleet_job *job, const char *notes, const char **ret_upid,
                                    struct atl_error *err)
 {
-    if (job->member.record->source != 0)
+    const Atoll__Fleet__V1__Record *record = job->member.record;
+    if (record->bin_entry != NULL) {
+        auto request = pb_bin_restore_request();
+        request.entry = record->bin_entry;
+        pb_bin_restore_request_set_newid(&request, record->vmid);
+        return atl_client_start_task(fleet_client(job->owner), ATL_REQUEST(bin_v1_Bin_Restore, &request),
+                                     ret_upid, err);
+    }
+    if (record->source != 0)
         return clone_source(job, notes, ret_upid, err);
     return (job->member.record->is_container ? launch_container : launch_vm)(job, notes, ret_upid, err);
 }

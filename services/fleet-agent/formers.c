@@ -81,6 +81,7 @@ static enum atl_code delete_backup(struct sweep *sweep, const Atoll__Cluster__V1
     request.node = storage->node;
     request.storage = storage->storage;
     pb_storage_delete_volume_request_set_volume(&request, volid);
+    pb_storage_delete_volume_request_set_for_good(&request, true);
     enum atl_code code =
         atl_client_start_task(fleet_client(fleet_api_of_owner(sweep->call, sweep->fleet->settings)),
                               ATL_REQUEST(storage_v1_Storage_DeleteVolume, &request), &upid, &cause);

@@ -1,4 +1,6 @@
 /* The methods of fleets. They only change what is wanted; the leader does the work. */
+#include <stdlib.h>
+
 #include "agent.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "desktop/desktop.h"
@@ -82,10 +84,42 @@ static enum atl_code commit_fleet(const struct fleet_inventory *inventory, const
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     fleet_txn_put_head(&txn, fleet);
+    for (size_t i = 0; i < fleet->members.count; i++)
+        if (fleet->members.items[i]->is_changed && fleet->members.items[i]->record->bin_entry != NULL)
+            fleet_txn_put_member(&txn, fleet, fleet->members.items[i]);
     if (has_settings)
         fleet_txn_put_settings(&txn, inventory);
     inventory->call->task_id = fleet->settings->fleet;
     return atl_oneshot_commit(inventory->call, &txn, err);
+}
+
+static int by_guest_id(const void *left, const void *right)
+{
+    return strverscmp(((const struct atl_file *)left)->path, ((const struct atl_file *)right)->path);
+}
+
+/* One transaction adds them all, so a larger fleet gets new members for the rest. */
+static enum atl_code revive_members(struct atl_oneshot *call, struct fleet *fleet, int64_t since,
+                                    struct atl_error *err)
+{
+    constexpr int REVIVED_MAX = ATL_TXN_OPERATIONS - 4;
+    struct atl_file *files = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < fleet->members.count; i++)
+        if (fleet->members.items[i]->record->phase == FLEET_REMOVING)
+            return atl_fail(err, ATL_E_STATE, "restore-since",
+                            "member %s is still being removed; try again when it is in the bin",
+                            fleet->members.items[i]->record->name);
+    ATL_TRY(atl_oneshot_list(call, ATL_BIN_FOLDER, &files, &count, err));
+    if (count > 1)
+        qsort(files, count, sizeof *files, by_guest_id);
+    for (size_t i = 0; i < count && fleet->changes < REVIVED_MAX; i++) {
+        const Atoll__Bin__V1__Record *entry =
+            atl_bin_read(files[i].path, files[i].bytes, files[i].size, call->arena);
+        if (entry != NULL)
+            fleet_revive_member(fleet, entry, since);
+    }
+    return ATL_OK;
 }
 
 static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__ScaleRequest *in,
@@ -100,13 +134,18 @@ static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V
                         in->fleet);
     if (fleet.head->is_deleting)
         return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", in->fleet);
-    if (in->count > fleet.settings->count)
+    const uint32_t before = fleet.settings->count;
+    if (in->count > before)
         ATL_TRY(fleet_check_room(&inventory, &fleet, in->count, err));
+    Atoll__Fleet__V1__ScaleRequest setting = *in;
+    setting.has_restore_since = false;
     ATL_TRY(atl_objects_change(
         &inventory.fleets,
-        &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base}, err));
+        &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &setting.base}, err));
+    fleet.wanted = in->count;
+    if (in->has_restore_since && in->count > before)
+        ATL_TRY(revive_members(call, &fleet, in->restore_since, err));
     if (atl_rpc_is_preview(call->rpc)) {
-        fleet.wanted = in->count;
         fleet_foresee(&fleet);
         return fleet_answer_preview(call, &fleet, 1, err);
     }

@@ -20,6 +20,7 @@
 #include "guest/bandwidth.h"
 #include "guest/create.h"
 #include "guest/firewall.h"
+#include "guest/guest.h"
 #include "io/random.h"
 #include "pure/base/text.h"
 #include "pure/codec/pack.h"
@@ -33,6 +34,7 @@ struct restore_op { /* in the request's arena */
     struct atl_arena *arena;
     Atoll__Lxc__V1__CreateRequest create;
     Atoll__Lxc__V1__TaskSpec *spec;
+    bool may_overwrite; /* a restore in place may write into the present volumes */
     bool replaces;
     struct compute_ct_doc present; /* if it replaces */
     struct atl_backup_owner origin;
@@ -114,6 +116,7 @@ static enum atl_code check_config(struct restore_op *op, const struct compute_ct
 {
     const struct compute_ct_host_info host_info =
         compute_ct_read_host_info(op->module, op->create.vmid, op->arena);
+    pb_lxc_task_spec_set_for_good(op->spec, op->may_overwrite || !op->replaces);
     const struct atl_line *raw = NULL;
     const size_t raw_count = compute_ct_doc_raw(doc, &raw);
     struct compute_ct_plan plan;
@@ -350,6 +353,8 @@ static enum atl_code check_target(struct restore_op *op, struct atl_error *err)
     if (op->create.pool != NULL)
         atl_request_warn(op->request, "pool: an existing container stays in its pool");
     const Atoll__Lxc__V1__State *state = op->present.now->state;
+    op->may_overwrite = op->create.in_place && (state->unfinished_restore != NULL ||
+                                                compute_guest_may_overwrite(compute, op->request, vmid));
     const bool passes_lock =
         compute_restore_passes_lock(state->lock, state->unfinished_restore, op->create.in_place) &&
         compute_repairs_have_begun(compute) && !compute_guest_has_active_task(compute, vmid);

@@ -287,7 +287,7 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
     const bool restores = worker.spec->create->restore;
     const bool wants_in_place = restores && worker.spec->create->in_place;
     const struct compute_ct_doc *in_place = NULL;
-    if (wants_in_place)
+    if (wants_in_place && worker.spec->for_good)
         ATL_TRY(plan_reuse(&worker, &in_place, err));
     Atoll__Guest__V1__Journal *journal =
         compute_ct_new_copy_journal(&worker, worker.spec->keep, worker.spec->n_keep);
@@ -329,7 +329,7 @@ static enum atl_code foresee_restored(struct compute_ct_task *worker, const stru
         return ATL_OK;
     }
     ATL_TRY(read_checked(worker, &worker->doc, err));
-    *ret_is_in_place = create->in_place && worker->spec->is_split &&
+    *ret_is_in_place = create->in_place && worker->spec->for_good && worker->spec->is_split &&
                        compute_ct_reuse_volumes(old, worker->vmid, &worker->doc) == NULL;
     if (!*ret_is_in_place) /* the attempt may have changed it */
         ATL_TRY(read_checked(worker, &worker->doc, err));

@@ -15,6 +15,7 @@
 #include "core/vm/restore.h"
 #include "guest/create.h"
 #include "guest/firewall.h"
+#include "guest/guest.h"
 #include "guest/ha.h"
 #include "pure/base/text.h"
 #include "pure/config/cluster_options.h"
@@ -204,7 +205,9 @@ static void plan_in_place(const struct restore_op *op)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
     Atoll__Qemu__V1__Restore *restore = op->plan.restore;
-    pb_qemu_restore_set_in_place(restore, true);
+    pb_qemu_restore_set_in_place(
+        restore, op->present == NULL || op->is_unfinished ||
+                     compute_guest_may_overwrite(op->qemu->compute, op->request, op->in->vmid));
     if (op->has_base)
         restore->in_place_base = op->in->in_place_base;
     else if (op->in->in_place_base != NULL)

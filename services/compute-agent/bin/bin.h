@@ -14,14 +14,16 @@ enum atl_code compute_bin_list(const struct compute_agent *compute, struct atl_r
 /* Finds an entry of the caller by its id, or the newest one of a guest. Errors: ATL_E_ABSENT, ATL_E_DENIED.
  */
 enum atl_code compute_bin_require(const struct compute_agent *compute, struct atl_request *request,
-                                  const char *id, struct atl_bin_entry *ret_entry, struct atl_error *err);
+                                  const char *id, enum atl_bin_access access, struct atl_bin_entry *ret_entry,
+                                  struct atl_error *err);
 
 /* rpc_restore.c */
 enum atl_code compute_bin_restore(struct compute_agent *compute, struct atl_request *request,
                                   const Atoll__Bin__V1__RestoreRequest *in, struct atl_error *err);
 
-void compute_bin_begin_return(Atoll__Bin__V1__Record *record, const char *node, uint32_t vmid,
-                              struct atl_arena *arena);
+/* rpc_replace.c. Puts the entry of a replaced guest back in its place, on this node. */
+enum atl_code compute_bin_replace(struct compute_agent *compute, struct atl_request *request,
+                                  Atoll__Bin__V1__Record *record, struct atl_error *err);
 
 /* rpc_bring_back.c */
 void compute_bin_serve_deleted_guests(struct compute_agent *compute);

@@ -37,14 +37,14 @@ enum atl_code compute_bin_list(const struct compute_agent *compute, struct atl_r
     return ATL_OK;
 }
 
-/* A number names the newest guest with that id, or else its newest volume. */
+/* A number names the newest guest with that id, or else its newest other entry. */
 static const struct atl_bin_entry *find_named(const struct atl_bin *bin, const char *id)
 {
     const struct atl_bin_entry *volume = NULL;
     for (size_t i = 0; strchr(id, '-') == NULL && i < bin->count; i++) {
         if (bin->items[i].record->vmid != strtoul(id, NULL, 10))
             continue;
-        if (!atl_bin_is_volume(bin->items[i].record))
+        if (atl_bin_is_guest(bin->items[i].record))
             return &bin->items[i];
         volume = volume ?: &bin->items[i];
     }
@@ -53,10 +53,11 @@ static const struct atl_bin_entry *find_named(const struct atl_bin *bin, const c
 
 /* An entry that the caller may not see gives the same answer as a missing one. */
 enum atl_code compute_bin_require(const struct compute_agent *compute, struct atl_request *request,
-                                  const char *id, struct atl_bin_entry *ret_entry, struct atl_error *err)
+                                  const char *id, enum atl_bin_access access, struct atl_bin_entry *ret_entry,
+                                  struct atl_error *err)
 {
     struct atl_bin bin = {0};
-    ATL_TRY(compute_bin_list(compute, request, ATL_BIN_OWNED, &bin, err));
+    ATL_TRY(compute_bin_list(compute, request, access, &bin, err));
     const struct atl_bin_entry *entry = find_named(&bin, id);
     if (entry != NULL) {
         *ret_entry = *entry;
@@ -64,8 +65,11 @@ enum atl_code compute_bin_require(const struct compute_agent *compute, struct at
     }
     ATL_TRY(compute_bin_list(compute, request, ATL_BIN_VISIBLE, &bin, err));
     if (find_named(&bin, id) != NULL) {
-        (void)atl_fail(err, ATL_E_DENIED, "entry", "entry '%s' needs Datastore.Allocate on all its storages",
-                       id);
+        (void)atl_fail(err, ATL_E_DENIED, "entry",
+                       "entry '%s' needs Datastore.Allocate on all its storages%s", id,
+                       atl_bin_is_replaced(find_named(&bin, id)->record)
+                           ? "; whoever has replaced its guest can put it back with replace=1"
+                           : "");
         return ATL_E_DENIED;
     }
     (void)atl_fail(err, ATL_E_ABSENT, "entry", "the bin has no entry '%s'", id);
@@ -75,7 +79,6 @@ enum atl_code compute_bin_require(const struct compute_agent *compute, struct at
 static Atoll__Bin__V1__Entry *describe_entry(const Atoll__Bin__V1__Record *record, struct atl_arena *arena)
 {
     auto row = pb_bin_entry_new(arena);
-    struct atl_upid task;
     row->entry = record->id;
     row->type = record->type;
     row->vmid = record->vmid;
@@ -87,8 +90,10 @@ static Atoll__Bin__V1__Entry *describe_entry(const Atoll__Bin__V1__Record *recor
     row->task = record->deletion;
     row->setting = record->setting;
     row->snapshot = record->snapshot;
-    if (record->deletion != NULL && atl_upid_from_text(record->deletion, &task, NULL) == ATL_OK)
-        pb_bin_entry_copy_user(row, arena, task.user);
+    row->user = atl_bin_deleter(record, arena);
+    row->has_replaced = row->replaced = atl_bin_is_replaced(record);
+    for (size_t i = 0; i < record->n_store_snapshot; i++)
+        pb_bin_entry_add_volume(row, arena, NULL, record->store_snapshot[i]);
     for (size_t i = 0; i < record->n_volume; i++) {
         row->size += record->volume[i]->used_bytes;
         pb_bin_entry_add_volume(row, arena, NULL, record->volume[i]->volid);
@@ -109,6 +114,27 @@ static enum atl_code list_entries(struct compute_agent *compute, struct atl_requ
     return atl_request_reply(request, &reply.base);
 }
 
+/* Data.Destroy counts on the guest's id, on its pool, or on all its storages. */
+static enum atl_code check_may_empty(const struct compute_agent *compute, struct atl_request *request,
+                                     const Atoll__Bin__V1__Record *record, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_subject subject;
+    ATL_TRY(atl_authorizer_subject(compute->authorizer, atl_request_principal(request), &subject, err));
+    const atl_privs destroy = atl_priv_destroy();
+    if ((record->vmid != 0 &&
+         atl_subject_may(&subject, atl_arena_format(arena, "/vms/%" PRIu32, record->vmid), destroy, 0)) ||
+        (record->pool != NULL &&
+         atl_subject_may(&subject, atl_arena_format(arena, "/pool/%s", record->pool), destroy, 0)))
+        return ATL_OK;
+    for (size_t i = 0; i < record->n_volume; i++)
+        ATL_TRY(atl_subject_need_destroy(
+            &subject, atl_arena_format(arena, "/storage/%s", atl_bin_storage_of(record->volume[i], arena)),
+            "emptying the bin", err));
+    return record->n_volume > 0 ? ATL_OK
+                                : atl_subject_need_destroy(&subject, "/storage", "emptying the bin", err);
+}
+
 static enum atl_code empty_bin(struct compute_agent *compute, struct atl_request *request,
                                const Atoll__Bin__V1__EmptyRequest *in, struct atl_error *err)
 {
@@ -119,9 +145,11 @@ static enum atl_code empty_bin(struct compute_agent *compute, struct atl_request
     if ((in->entry != NULL) == (bool)in->all)
         return atl_fail(err, ATL_E_INVALID, "entry", "give either entry or all");
     ATL_TRY(in->all ? compute_bin_list(compute, request, ATL_BIN_OWNED, &bin, err)
-                    : compute_bin_require(compute, request, in->entry, &one, err));
-    for (size_t i = 0; i < bin.count; i++)
+                    : compute_bin_require(compute, request, in->entry, ATL_BIN_OWNED, &one, err));
+    for (size_t i = 0; i < bin.count; i++) {
+        ATL_TRY(check_may_empty(compute, request, bin.items[i].record, err));
         pb_bin_work_add_entry(&spec, atl_request_arena(request), &capacity, bin.items[i].record->id);
+    }
     compute_task_reply(compute, request, "binempty", "", &spec.base);
     return ATL_OK;
 }

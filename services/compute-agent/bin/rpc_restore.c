@@ -1,7 +1,9 @@
 /* Checks the restore of an entry as a creation, chooses its id and addresses, and reserves the id. */
 #include "atoll/bin/v1/bin.msg.h"
 #include "atoll/bin/v1/record.msg.h"
+#include "atoll/datastore/v1/datastore.atl.h"
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/storage/v1/bin.atl.h"
 #include "atoll/store/v1/store.msg.h"
 #include "bin/bin.h"
 #include "core/bin/text.h"
@@ -10,6 +12,8 @@
 #include "guest/create.h"
 #include "io/random.h"
 #include "pure/access/retired.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
 #include "pure/codec/pack.h"
 #include "pure/formats/lines.h"
 #include "vm/vm.h"
@@ -144,21 +148,14 @@ static void replace_taken_addresses(const struct restoring *op)
 /* The backups of the id are the guest's own, unless another guest has had the id since. */
 static bool is_last_of_id(const struct restoring *op)
 {
+    const struct atl_bin bin = atl_bin_from_cache(op->compute->tree_cache, op->arena);
+    const struct atl_bin_entry *last =
+        (op->spec->donor != NULL ? atl_bin_find(&bin, op->spec->donor) : NULL) ?: &op->entry;
     const struct atl_file *file =
         atl_tree_cache_get(op->compute->tree_cache, atl_retired_path(op->vmid, op->arena));
     return op->vmid == op->entry.record->vmid &&
            atl_retired_read(file != NULL ? file->bytes : NULL, op->arena).time <=
-               op->entry.record->time + RETIRED_WITHIN_S;
-}
-
-void compute_bin_begin_return(Atoll__Bin__V1__Record *record, const char *node, uint32_t vmid,
-                              struct atl_arena *arena)
-{
-    atl_bin_set_state(record, ATL_BIN_MOVING);
-    record->transit = pb_bin_transit_new(arena);
-    record->transit->vmid = vmid;
-    pb_bin_transit_set_node(record->transit, node);
-    pb_bin_transit_set_is_return(record->transit, true);
+               last->record->time + RETIRED_WITHIN_S;
 }
 
 /*
@@ -307,6 +304,35 @@ static enum atl_code check_volumes_reach(const struct compute_agent *compute,
     return ATL_OK;
 }
 
+/* Returns the newest entry of the guest that had replaced this one, if the caller owns it. Otherwise NULL. */
+static char *find_donor(const struct restoring *op)
+{
+    const Atoll__Bin__V1__Record *record = op->entry.record;
+    struct atl_bin bin = {};
+    if (record->snapshot != NULL ||
+        compute_bin_list(op->compute, op->request, ATL_BIN_OWNED, &bin, NULL) != ATL_OK)
+        return NULL;
+    for (size_t i = 0; i < bin.count; i++) {
+        const Atoll__Bin__V1__Record *later = bin.items[i].record;
+        if (atl_bin_is_guest(later) && !atl_bin_is_replaced(later) && later->vmid == record->vmid &&
+            later->time >= record->time &&
+            atl_guest_identity_compare(record->identity,
+                                       atl_guest_identity_read(later->config.data, later->config.len,
+                                                               later->vmid, op->arena)) == ATL_GUEST_SAME)
+            return later->id;
+    }
+    return NULL;
+}
+
+/* Returns the method that restores the entry on its node. */
+static const struct atl_rpc *choose_restorer(const Atoll__Bin__V1__Record *record)
+{
+    if (atl_bin_is_guest(record) || atl_bin_is_volume(record))
+        return &atl_rpc_bin_v1_Bin_Restore;
+    return record->store != NULL ? &atl_rpc_datastore_v1_Datastores_RestoreSnapshots
+                                 : &atl_rpc_storage_v1_BinVolumes_RestoreFiles;
+}
+
 enum atl_code compute_bin_restore(struct compute_agent *compute, struct atl_request *request,
                                   const Atoll__Bin__V1__RestoreRequest *in, struct atl_error *err)
 {
@@ -314,21 +340,27 @@ enum atl_code compute_bin_restore(struct compute_agent *compute, struct atl_requ
     struct restoring *op = atl_arena_new(arena, struct restoring);
     *op = (struct restoring){
         .compute = compute, .request = request, .arena = arena, .in = in, .spec = pb_bin_work_new(arena)};
-    ATL_TRY(compute_bin_require(compute, request, in->entry, &op->entry, err));
+    ATL_TRY(compute_bin_require(compute, request, in->entry,
+                                in->replace ? ATL_BIN_REPLACEABLE : ATL_BIN_OWNED, &op->entry, err));
     const Atoll__Bin__V1__Record *record = op->entry.record;
     char *node = in->target ?: record->node;
     ATL_TRY(check_volumes_reach(compute, record, node, arena, err));
-    if (strcmp(node, compute->options.node) != 0) {
+    const struct atl_rpc *restorer = choose_restorer(record);
+    const bool is_here = strcmp(node, compute->options.node) == 0;
+    if (in->has_newid && (in->replace || restorer != &atl_rpc_bin_v1_Bin_Restore))
+        return atl_fail(err, ATL_E_INVALID, "newid", "entry '%s' returns to its own place", record->id);
+    if (!is_here || restorer != &atl_rpc_bin_v1_Bin_Restore) {
         Atoll__Bin__V1__RestoreRequest passed = *in;
         passed.entry = record->id;
         passed.target = node;
         const struct atl_call_options options = {
-            .parent = request, .node = node, .min_revision = op->entry.revision};
-        (void)atl_bus_call(compute->bus, &atl_rpc_bin_v1_Bin_Restore, &passed.base, &options, on_passed_on,
-                           request);
+            .parent = request, .node = is_here ? NULL : node, .min_revision = op->entry.revision};
+        (void)atl_bus_call(compute->bus, restorer, &passed.base, &options, on_passed_on, request);
         return ATL_OK;
     }
 
+    if (in->replace)
+        return compute_bin_replace(compute, request, op->entry.record, err);
     if (atl_bin_is_volume(record))
         return compute_bin_restore_volume(compute, request, in, op->entry, err);
     size_t size = 0;
@@ -340,6 +372,7 @@ enum atl_code compute_bin_restore(struct compute_agent *compute, struct atl_requ
         record->config.len > 0 ? atl_text_decode(record->config.data, record->config.len, arena, NULL) : "");
     if (op->spec->config == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the configuration in entry '%s' is not text", record->id);
+    op->spec->donor = find_donor(op);
     op->vmid = in->has_newid ? in->newid : record->vmid;
     op->addresses = compute_bin_list_addresses(op->spec->config, arena);
     op->nics = compute_nics_of_text(compute_guest_kind_from_text(record->type) == &compute_vm_kind,

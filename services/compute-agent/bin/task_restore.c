@@ -1,15 +1,11 @@
 /* The task that brings a guest back from the bin. After a failure, the guest is in the bin again. */
 #include "atoll/bin/v1/record.msg.h"
-#include "atoll/storage/v1/bin.msg.h"
 #include "bin/bin.h"
 #include "core/bin/belongings.h"
 #include "core/bin/text.h"
 #include "guest/crash.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
-#include "pure/codec/guest_identity.h"
-#include "pure/formats/lines.h"
-#include "pure/storage/volid.h"
 
 struct return_op {
     const Atoll__Bin__V1__Work *spec;
@@ -68,46 +64,6 @@ static enum atl_code restore_belongings(struct return_op *op, bool is_back, stru
 
 /* --- volumes --- */
 
-static enum atl_code find_places(struct return_op *op, struct atl_error *err)
-{
-    const Atoll__Bin__V1__Record *record = op->entry.record;
-    auto request = pb_storage_bin_request();
-    size_t capacity = 0;
-    pb_storage_bin_request_set_vmid(&request, op->guest.vmid);
-    for (size_t i = 0; i < record->n_volume; i++) {
-        const ProtobufCMessage *output = NULL;
-        struct atl_error cause = {0};
-        request.volume = record->volume[i];
-        if (compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_BinVolumes_FindPlace, &request.base,
-                                     op->entry.revision, &output, &cause) != ATL_OK)
-            return atl_fail_from(err, &cause, "cannot restore volume '%s': %s", request.volume->volid,
-                                 cause.text);
-        pb_storage_bin_request_add_taken(&request, op->guest.arena, &capacity,
-                                         ((const Atoll__Storage__V1__BinReply *)output)->place);
-    }
-    for (size_t i = 0; i < record->n_volume; i++) {
-        record->volume[i]->place = request.taken[i];
-        if (!atl_volid_same(record->volume[i]->volid, request.taken[i]))
-            atl_task_warn(op->guest.task, "volume '%s' is now '%s'", record->volume[i]->volid,
-                          request.taken[i]);
-    }
-    return ATL_OK;
-}
-
-static enum atl_code move_volumes_out(struct return_op *op, struct atl_error *err)
-{
-    const Atoll__Bin__V1__Record *record = op->entry.record;
-    for (size_t i = 0; i < record->n_volume; i++) {
-        auto request = pb_storage_bin_request();
-        const ProtobufCMessage *output = NULL;
-        request.volume = record->volume[i];
-        ATL_TRY(compute_bin_call_storage(&op->guest, &atl_rpc_storage_v1_BinVolumes_MoveOut, &request.base,
-                                         op->entry.revision, &output, err));
-        compute_crash_at_step(op->guest.task, "bin-volume-out");
-    }
-    return ATL_OK;
-}
-
 /* Returns whether the record has changed. */
 static bool name_new_base(Atoll__Bin__V1__Record *record, const Atoll__Bin__V1__Volume *base)
 {
@@ -141,41 +97,37 @@ static enum atl_code tell_clones(struct return_op *op, struct atl_error *err)
 
 /* --- the task --- */
 
-/* The method has replaced the addresses that another guest has. */
-static bool is_as_deleted(const struct return_op *op, const struct atl_list *lost)
+/*
+ * A restore has left some volumes of the entry's guest with the new guest, which is now in the bin too. They
+ * return from its entry, and so do the jobs and the HA resource that stayed with the id.
+ */
+static enum atl_code take_from_donor(struct return_op *op, struct atl_error *err)
 {
-    const Atoll__Bin__V1__Record *record = op->entry.record;
-    for (size_t i = 0; i < record->n_volume; i++)
-        if (!atl_volid_same(record->volume[i]->volid, record->volume[i]->place))
-            return false;
-    return op->guest.vmid == record->vmid && lost->count == 0 &&
-           atl_text_is(atl_text_decode(record->config.data, record->config.len, op->guest.arena, NULL),
-                       op->spec->config);
-}
-
-static const char *compose_file(struct return_op *op)
-{
-    struct compute_guest_task *guest = &op->guest;
-    const Atoll__Bin__V1__Record *record = op->entry.record;
-    const char *config = op->spec->config;
-    struct atl_list lost = {0};
-    const char *text = compute_bin_place_volumes(config, record, guest->vmid, &lost, guest->arena);
-    for (size_t i = 0; i < lost.count; i++)
-        atl_task_warn(
-            guest->task, "the guest comes back without volume '%s': %s", lost.items[i],
-            atl_volid_owner(lost.items[i]) != record->vmid
-                ? "it belongs to another id; attach it again if it is still the same volume"
-                : "the bin did not keep it. If a restore or a rollback replaced this guest, the volume "
-                  "became an unused one of the new guest");
-    const char *disowned = compute_bin_disown_memory(text, guest->arena);
-    if (disowned != NULL && !is_as_deleted(op, &lost)) {
-        atl_task_warn(guest->task,
-                      "the saved memory no longer fits the VM. A rollback boots it instead; if it is "
-                      "hibernated, unlock it and start it");
-        text = disowned;
+    struct atl_arena *arena = op->guest.arena;
+    Atoll__Bin__V1__Record *record = op->entry.record;
+    struct atl_bin_entry donor = {};
+    ATL_TRY(atl_bin_get_wait(op->bus, op->spec->donor, arena, &donor, err));
+    if (atl_bin_state_of(donor.record) != ATL_BIN_KEPT)
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "entry '%s' has changed meanwhile; try again",
+                        op->spec->donor);
+    for (size_t i = donor.record->n_volume; i > 0; i--) {
+        Atoll__Bin__V1__Volume *volume = donor.record->volume[i - 1];
+        if (!ATL_TEXTS_HAVE(record->stayed, record->n_stayed, volume->volid) ||
+            (!volume->is_shared && !atl_text_is(donor.record->node, op->guest.node)))
+            continue;
+        atl_task_log(op->guest.task, "volume '%s' returns from entry %s", volume->volid, donor.record->id);
+        pb_bin_record_add_volume(record, arena, NULL, volume);
+        atl_bin_drop_volume(donor.record, i - 1);
     }
-    const char *saved = atl_guest_identity_read(config, strlen(config), record->vmid, guest->arena);
-    return atl_guest_identity_write(text, saved, guest->vmid, guest->arena);
+    record->belonging = donor.record->belonging;
+    record->n_belonging = donor.record->n_belonging;
+    pb_bin_record_set_leaves_jobs(record, donor.record->leaves_jobs);
+
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    atl_bin_put(&txn, &donor);
+    atl_bin_put(&txn, &op->entry);
+    return atl_txn_send_wait(op->bus, &txn, 0, &op->entry.revision, err);
 }
 
 static enum atl_code bring_back(struct return_op *op, struct atl_error *err)
@@ -184,13 +136,15 @@ static enum atl_code bring_back(struct return_op *op, struct atl_error *err)
     Atoll__Bin__V1__Record *record = op->entry.record;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TRY(compute_bin_read_placeholder(guest, &op->entry, err));
-    ATL_TRY(find_places(op, err));
-    atl_buf_text(&text, compose_file(op));
+    if (op->spec->donor != NULL)
+        ATL_TRY(take_from_donor(op, err));
+    ATL_TRY(compute_bin_find_places(guest, &op->entry, err));
+    atl_buf_text(&text, compute_bin_compose_file(guest, record, op->spec->config));
     ATL_TRY(compute_bin_write(guest, &op->entry, NULL, err));
     ATL_TRY(compute_guest_check_file(guest, &text, err));
     ATL_TRY(restore_belongings(op, false, err));
     compute_crash_at_step(guest->task, "bin-belongings-back");
-    ATL_TRY(move_volumes_out(op, err));
+    ATL_TRY(compute_bin_move_volumes_out(guest, &op->entry, err));
     ATL_TRY(tell_clones(op, err));
     ATL_TRY(compute_bin_read_placeholder(guest, &op->entry, err));
 
@@ -216,7 +170,7 @@ static enum atl_code bring_volume_back(struct return_op *op, struct atl_error *e
     struct compute_guest_task *guest = &op->guest;
     Atoll__Bin__V1__Record *record = op->entry.record;
     const char *text = NULL;
-    ATL_TRY(find_places(op, err));
+    ATL_TRY(compute_bin_find_places(guest, &op->entry, err));
     const char *place = record->volume[0]->place;
     ATL_TRY(compute_bin_write(guest, &op->entry, NULL, err));
     if (op->spec->config != NULL) { /* the method has checked the guest with this file */
@@ -229,7 +183,7 @@ static enum atl_code bring_volume_back(struct return_op *op, struct atl_error *e
             return atl_fail(err, ATL_E_LIMIT, NULL, "guest %" PRIu32 " has too many unused volumes",
                             guest->vmid);
     }
-    ATL_TRY(move_volumes_out(op, err));
+    ATL_TRY(compute_bin_move_volumes_out(guest, &op->entry, err));
     ATL_TRY(tell_clones(op, err));
 
     record->n_volume = 0;

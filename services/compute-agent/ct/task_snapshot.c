@@ -9,7 +9,7 @@
 #include "guest/keep_current.h"
 #include "io/loop.h"
 #include "operation/preview.h"
-#include "operation/rollback.h"
+#include "operation/return.h"
 #include "pure/storage/volid.h"
 
 /* --- freezing --- */
@@ -191,6 +191,16 @@ enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, struct atl_
     return compute_op_run(&ct.op, err);
 }
 
+static enum atl_code return_from_bin(struct compute_ct_task *worker, struct atl_error *err)
+{
+    struct compute_ct_op ct = compute_ct_op(worker, &compute_return_operation);
+    const bool has_run = compute_ct_task_is_running(worker, worker->vmid);
+    ct.op.snapname = worker->spec->snapname;
+    ATL_TRY(compute_op_return(&ct.op, err));
+    ATL_TRY(compute_ct_read_config(worker, err));
+    return has_run ? compute_ct_start_guest(worker, err) : ATL_OK;
+}
+
 enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
@@ -198,6 +208,8 @@ enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error 
     ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as, worker.spec->snapname, err));
     ATL_TRY(compute_ct_task_lock(&worker, err));
     ATL_TRY(compute_ct_read_config(&worker, err));
+    if (worker.spec->returns)
+        return return_from_bin(&worker, err);
     struct compute_ct_op ct = compute_ct_op(&worker, &compute_rollback_operation);
     ct.op.snapname = worker.spec->snapname;
     ATL_TRY(compute_op_roll_back(&ct.op, worker.spec->for_good, err));

@@ -70,6 +70,20 @@ static void on_released(const struct atl_reply *reply, void *)
         atl_log(ATL_INFO, "volume-left", "cannot release a volume: %s", reply->error.text);
 }
 
+bool compute_guest_may_overwrite(const struct compute_agent *compute, struct atl_request *request,
+                                 uint32_t vmid)
+{
+    const char *path = atl_arena_format(atl_request_arena(request), "/vms/%" PRIu32, vmid);
+    if (atl_authorizer_require_destroy(compute->authorizer, atl_request_principal(request), path, "in-place",
+                                       NULL) == ATL_OK)
+        return true;
+    atl_request_warn(request,
+                     "in-place needs Data.Destroy on %s, so the restore uses new volumes, and the old ones "
+                     "go into the bin",
+                     path);
+    return false;
+}
+
 bool compute_guest_skips_bin(const struct atl_request *request, bool is_for_good)
 {
     return is_for_good || atl_request_principal(request)->user == NULL;

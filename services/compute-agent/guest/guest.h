@@ -24,6 +24,9 @@ bool compute_guest_has_active_task(const struct compute_agent *compute, uint32_t
 
 /* A service that deletes without a user deletes its own throwaway. */
 bool compute_guest_skips_bin(const struct atl_request *request, bool is_for_good);
+/* True if the caller may restore in place, which keeps nothing of the present data. Otherwise it warns. */
+bool compute_guest_may_overwrite(const struct compute_agent *compute, struct atl_request *request,
+                                 uint32_t vmid);
 
 /* Releases a volume of a guest that has stopped, without waiting for the storage-agent. */
 void compute_guest_release_volume(const struct compute_agent *compute, const char *volid);

@@ -12,7 +12,6 @@
 #include "guest/ha.h"
 #include "guest/purge.h"
 #include "guest/task_volumes.h"
-#include "io/random.h"
 #include "io/wait.h"
 #include "pure/access/seats.h"
 #include "pure/base/array.h"
@@ -23,8 +22,6 @@
 #include "pure/guest/guest_owner.h"
 #include "pure/storage/volid.h"
 #include "task/undone.h"
-
-constexpr int DAY_S = 24 * 3600;
 
 enum atl_code compute_bin_read_text(const struct compute_guest_task *guest, const char *path,
                                     const char **ret_text, struct atl_error *err)
@@ -158,6 +155,27 @@ char *compute_bin_describe_former(const struct compute_guest_task *guest, bool p
     return compute_former_describe(&record, guest->arena);
 }
 
+/* Notes the guest that has taken the place of the entry's guest, and the volumes that it has taken over. */
+static enum atl_code note_successor(const struct compute_guest_task *guest, Atoll__Bin__V1__Record *record,
+                                    struct atl_error *err)
+{
+    const char *present = NULL;
+    struct atl_list others = {};
+    char path[COMPUTE_GUEST_PATH_MAX];
+    compute_guest_path(guest->kind, guest->node, guest->vmid, path);
+    ATL_TRY(compute_bin_read_text(guest, path, &present, err));
+    record->identity = atl_guest_identity_read(present, strlen(present), guest->vmid, guest->arena);
+    record->n_stayed = 0;
+    const char *former = atl_text_decode(record->config.data, record->config.len, guest->arena, NULL) ?: "";
+    (void)compute_bin_place_volumes(former, &(Atoll__Bin__V1__Record){.vmid = record->vmid}, record->vmid,
+                                    &others, guest->arena);
+    for (size_t i = 0; i < others.count; i++)
+        if (atl_volid_named(present, strlen(present), others.items[i]))
+            pb_bin_record_add_stayed(record, guest->arena, NULL,
+                                     atl_arena_strdup(guest->arena, others.items[i]));
+    return ATL_OK;
+}
+
 enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bin_entry *entry,
                                  struct atl_error *err)
 {
@@ -174,6 +192,9 @@ enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bi
     if (found == ATL_OK) /* otherwise the id may be another guest's */
         ATL_TRY(delete_placeholder(guest, entry, err));
     compute_crash_at_step(guest->task, "bin-id-freed");
+    if (record->transit->is_dropped && !record->transit->is_return && atl_bin_is_guest(record) &&
+        record->snapshot == NULL)
+        ATL_TRY(note_successor(guest, record, err));
 
     for (size_t i = 0; i < record->n_volume; i++)
         record->volume[i]->place = NULL;
@@ -299,8 +320,13 @@ static enum atl_code note_fleet(struct compute_guest_task *guest, Atoll__Bin__V1
         }
         has_more = page->more && page->n_file > 0;
     }
-    record->has_gives_way = record->gives_way =
-        atl_guest_owners_find(&owners, guest->vmid, guest->file.bytes, guest->file.size).is_replaceable;
+    const struct atl_guest_owner owner =
+        atl_guest_owners_find(&owners, guest->vmid, guest->file.bytes, guest->file.size);
+    record->has_gives_way = record->gives_way = owner.is_replaceable;
+    if (owner.is_replaceable && owner.version != 0) {
+        record->fleet = strchr(owner.name, '/') + 1;
+        pb_bin_record_set_fleet_version(record, owner.version);
+    }
     return ATL_OK;
 }
 
@@ -321,18 +347,14 @@ static enum atl_code note_belongings(struct compute_guest_task *guest, Atoll__Bi
 static Atoll__Bin__V1__Record *begin_record(struct compute_guest_task *guest,
                                             const struct compute_bin_deletion *deletion, uint32_t days)
 {
-    uint32_t random = 0;
-    atl_random_bytes_or_abort(&random, sizeof random);
-    auto record = pb_bin_record_new(guest->arena);
-    record->id = atl_arena_format(guest->arena, "%" PRIu32 "-%06" PRIx32, guest->vmid, random >> 8);
+    const struct atl_bin_origin origin = {.type = guest->kind == &compute_vm_kind ? "qemu" : "lxc",
+                                          .vmid = guest->vmid,
+                                          .node = guest->node,
+                                          .task = atl_task_upid(guest->task),
+                                          .days = days};
+    Atoll__Bin__V1__Record *record = atl_bin_new_record(origin, guest->arena);
     atl_bin_set_state(record, ATL_BIN_MOVING);
-    pb_bin_record_set_type(record, guest->kind == &compute_vm_kind ? "qemu" : "lxc");
-    record->vmid = guest->vmid;
-    pb_bin_record_set_node(record, guest->node);
-    record->time = atl_clock_wall_seconds();
-    record->expires = record->time + (int64_t)days * DAY_S;
     pb_bin_record_set_name(record, deletion->name);
-    pb_bin_record_set_deletion(record, atl_task_upid(guest->task));
     pb_bin_record_set_config(record, (const uint8_t *)guest->file.bytes, guest->file.size);
     pb_bin_record_set_leaves_jobs(record, deletion->purges);
     record->transit = pb_bin_transit_new(guest->arena);
@@ -424,7 +446,7 @@ enum atl_code compute_bin_foresee(struct compute_guest_task *guest,
         add_rewritten_bytes(&examined, deletion->is_copied, guest->arena);
     *ret_verdict =
         (struct compute_bin_verdict){.fate = atl_bin_judge_guest(&judged),
-                                     .expires = atl_clock_wall_seconds() + (int64_t)judged.days * DAY_S,
+                                     .expires = atl_bin_expiry(atl_clock_wall_seconds(), judged.days),
                                      .volids = examined.volids,
                                      .facts = examined.facts,
                                      .count = examined.count};
@@ -493,9 +515,14 @@ static Atoll__Bin__V1__Record *begin_dropped(struct compute_guest_task *guest,
         pb_bin_record_set_config(record, (const uint8_t *)drop->before, strlen(drop->before));
         pb_bin_record_set_snapshot(record, drop->snapshot);
         record->has_gives_way = record->gives_way = drop->snapshot != NULL;
-        if (drop->snapshot != NULL)
-            record->identity =
-                atl_guest_identity_read(guest->file.bytes, guest->file.size, guest->vmid, guest->arena);
+        if (drop->snapshot == NULL)
+            return record;
+        record->identity = compute_guest_identity(guest);
+        const char *sections = strstr(guest->file.bytes, "\n[");
+        pb_bin_record_set_former(record, (const uint8_t *)guest->file.bytes,
+                                 sections != NULL ? (size_t)(sections + 1 - guest->file.bytes)
+                                                  : guest->file.size);
+        pb_bin_record_set_changed(record, drop->changed, drop->changed_count);
         return record;
     }
     record->has_config = false;
@@ -536,6 +563,10 @@ enum atl_code compute_bin_announce(struct compute_guest_task *guest, const struc
         while (drop->is_replaced && at < examined.count);
         if (entry.record->n_volume == 0)
             continue;
+        for (size_t i = 0; drop->copies != NULL && i < entry.record->n_volume; i++)
+            pb_bin_volume_set_original(
+                entry.record->volume[i],
+                ATL_FIND(drop->copies, drop->volume_count, copy, entry.record->volume[i]->volid)->volid);
         if (firewall != NULL)
             pb_bin_record_set_firewall(entry.record, (const uint8_t *)firewall, strlen(firewall));
         ATL_TRY(note_belongings(guest, entry.record, err));

@@ -8,6 +8,7 @@
 #define COMPUTE_GUEST_TASK_BIN_H
 
 #include "atoll/storage/v1/bin.pb-c.h"
+#include "core/bin/text.h"
 #include "guest/task.h"
 #include "tree/bin.h"
 
@@ -58,6 +59,9 @@ struct compute_bin_drop {
     bool is_replaced;     /* another guest takes the id: one entry keeps the file and all volumes */
     const char *name;     /* of a replaced guest; may be NULL */
     const char *snapshot; /* a rollback to this snapshot replaces the guest's state; may be NULL */
+    const struct compute_bin_copy *copies; /* with `snapshot`: one for each of the volumes */
+    const char *const *changed;            /* with `snapshot`: the volumes that the rollback changes */
+    size_t changed_count;
 };
 /*
  * Records the volumes that the bin keeps, before the guest's file stops naming them. From then on, their
@@ -72,6 +76,19 @@ void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin 
 /* Removes the oldest states from before the guest's rollbacks; see atl_bin_find_surplus_state(). Only warns.
  */
 void compute_bin_limit_states(struct compute_guest_task *guest);
+
+/* task_bin_return.c. Marks the record as on its way back to this guest. It does not block. */
+void compute_bin_begin_return(Atoll__Bin__V1__Record *record, const char *node, uint32_t vmid,
+                              struct atl_arena *arena);
+/* Gives each volume a free name among those of the guest. Write the record before the next step. */
+enum atl_code compute_bin_find_places(struct compute_guest_task *guest, const struct atl_bin_entry *entry,
+                                      struct atl_error *err);
+enum atl_code compute_bin_move_volumes_out(struct compute_guest_task *guest,
+                                           const struct atl_bin_entry *entry, struct atl_error *err);
+/* Returns the guest's file with these names, and warns of all that it lacks. config: the entry's file, with
+ * new addresses where they were taken. */
+const char *compute_bin_compose_file(const struct compute_guest_task *guest,
+                                     const Atoll__Bin__V1__Record *record, const char *config);
 
 /* Returns the guest of an entry in transit. Its file is not read yet. */
 struct compute_guest_task compute_bin_guest_of(struct atl_task *task, const Atoll__Bin__V1__Record *record,

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/storage/v1/bin.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/wait.h"
 #include "pure/codec/guest_file.h"
@@ -136,6 +137,18 @@ enum atl_code compute_guest_alloc_volume(struct compute_guest_task *guest,
                             atl_arena_format(guest->arena, "%s '%s'", action, volume->volid), true, err);
     *ret_volume = volume;
     return code;
+}
+
+enum atl_code compute_guest_overwrite_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Volume *volume,
+                                             struct atl_error *err)
+{
+    auto request = pb_storage_bin_request();
+    const ProtobufCMessage *output = NULL;
+    const char *label = atl_arena_format(guest->arena, "writing the former data into '%s'", volume->original);
+    request.volume = volume;
+    atl_task_log(guest->task, "%s", label);
+    ATL_TRY(call_to_the_end(guest, &atl_rpc_storage_v1_BinVolumes_Overwrite, &request.base, &output, err));
+    return wait_for_job(guest, ((const Atoll__Storage__V1__VolumeJob *)output)->job, label, false, err);
 }
 
 enum atl_code compute_guest_copy_volume(struct compute_guest_task *guest,

@@ -5,6 +5,7 @@
 #ifndef COMPUTE_GUEST_TASK_VOLUMES_H
 #define COMPUTE_GUEST_TASK_VOLUMES_H
 
+#include "atoll/bin/v1/record.pb-c.h"
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/guest/snapshots.h"
 #include "guest/task.h"
@@ -22,6 +23,10 @@ enum atl_code compute_guest_snapshot_volume(struct compute_guest_task *guest, en
 /* The step ROLLBACK, which also lowers the quota of a folder, unless quota_bytes is 0. */
 enum atl_code compute_guest_roll_back_volume(struct compute_guest_task *guest, const char *volid,
                                              const char *name, uint64_t quota_bytes, struct atl_error *err);
+
+/* Runs BinVolumes.Overwrite. It also runs in a stopped task, because half of the data would be of no use. */
+enum atl_code compute_guest_overwrite_volume(struct compute_guest_task *guest, Atoll__Bin__V1__Volume *volume,
+                                             struct atl_error *err);
 
 /* Errors: ATL_E_EXISTS another guest uses the volume or a linked clone of it. */
 enum atl_code compute_guest_check_no_clones(struct compute_guest_task *guest, const char *volid,

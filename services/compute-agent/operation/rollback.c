@@ -6,6 +6,21 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/bin/text.h"
 
+enum atl_code compute_op_foresee_state(struct compute_op *op, const char *const *volumes, size_t count,
+                                       struct compute_bin_verdict *ret_verdict, struct atl_error *err)
+{
+    const struct compute_bin_deletion deletion = {
+        .volumes = volumes, .volume_count = count, .is_copied = true};
+    ATL_TRY(compute_bin_foresee(op->guest, &deletion, ret_verdict, err));
+    for (size_t i = 0; ret_verdict->fate == ATL_BIN_IS_KEPT && i < ret_verdict->count; i++)
+        if (atl_bin_awaits_storage(ret_verdict->facts[i]))
+            return atl_fail(err, ATL_E_STATE, NULL, "cannot read volume '%s': %s", ret_verdict->volids[i],
+                            ret_verdict->facts[i]->error);
+    if (ret_verdict->fate == ATL_BIN_IS_KEPT && ret_verdict->count == 0)
+        ret_verdict->fate = ATL_BIN_HAS_NO_VOLUME;
+    return ATL_OK;
+}
+
 enum atl_code compute_op_foresee_rollback(struct compute_op *op, bool is_for_good,
                                           struct compute_bin_verdict *ret_verdict, struct atl_error *err)
 {
@@ -17,16 +32,7 @@ enum atl_code compute_op_foresee_rollback(struct compute_op *op, bool is_for_goo
     for (const struct compute_op_volume *volume = op->kind->volumes(op, op->snapname); volume->name != NULL;
          volume++)
         atl_list_add(&volumes, volume->volid, op->guest->arena);
-    const struct compute_bin_deletion deletion = {
-        .volumes = (const char *const *)volumes.items, .volume_count = volumes.count, .is_copied = true};
-    ATL_TRY(compute_bin_foresee(op->guest, &deletion, ret_verdict, err));
-    for (size_t i = 0; ret_verdict->fate == ATL_BIN_IS_KEPT && i < ret_verdict->count; i++)
-        if (atl_bin_awaits_storage(ret_verdict->facts[i]))
-            return atl_fail(err, ATL_E_STATE, NULL, "cannot read volume '%s': %s", ret_verdict->volids[i],
-                            ret_verdict->facts[i]->error);
-    if (ret_verdict->fate == ATL_BIN_IS_KEPT && ret_verdict->count == 0)
-        ret_verdict->fate = ATL_BIN_HAS_NO_VOLUME;
-    return ATL_OK;
+    return compute_op_foresee_state(op, (const char *const *)volumes.items, volumes.count, ret_verdict, err);
 }
 
 static void log_unkept(struct compute_op *op, const char *volid, enum atl_bin_fate fate)
@@ -77,12 +83,18 @@ static struct atl_list list_refused(const struct atl_list *copies, const struct 
     return refused;
 }
 
+const char *compute_op_guest_name(struct compute_op *op)
+{
+    const struct compute_snapshots file = op->kind->snapshots(op);
+    return compute_snapshots_get(&file, *file.sections,
+                                 op->guest->kind == &compute_vm_kind ? "name" : "hostname");
+}
+
 /* Stops the guest, and gives the bin an entry with copies of its volumes and with its present settings. */
 static enum atl_code keep_state(struct compute_op *op, const struct compute_bin_verdict *verdict,
-                                struct atl_error *err)
+                                bool is_return, struct atl_error *err)
 {
     struct compute_guest_task *guest = op->guest;
-    const struct compute_snapshots file = op->kind->snapshots(op);
     struct compute_bin_copy *copies = atl_arena_array(guest->arena, struct compute_bin_copy, verdict->count);
     struct atl_list volumes = {0};
     ATL_TRY(op->kind->snapshot_hooks->stop(op, err));
@@ -93,6 +105,9 @@ static enum atl_code keep_state(struct compute_op *op, const struct compute_bin_
             ATL_TRY(copy_beside(op, verdict->volids[i], &copy, err));
         else
             log_unkept(op, verdict->volids[i], fate);
+        if (copy == NULL && is_return)
+            return atl_fail(err, ATL_E_LIMIT, NULL, "the bin has no room for the present state of '%s'",
+                            verdict->volids[i]);
         if (copy == NULL)
             continue;
         copies[volumes.count] = (struct compute_bin_copy){verdict->volids[i], copy};
@@ -106,15 +121,19 @@ static enum atl_code keep_state(struct compute_op *op, const struct compute_bin_
         .volume_count = volumes.count,
         .before = compute_bin_describe_state(guest->file.bytes, copies, volumes.count, guest->arena),
         .is_replaced = true,
-        .name = compute_snapshots_get(&file, *file.sections,
-                                      guest->kind == &compute_vm_kind ? "name" : "hostname"),
-        .snapshot = op->snapname};
+        .name = compute_op_guest_name(op),
+        .snapshot = is_return ? "current" : op->snapname,
+        .copies = copies,
+        .changed = verdict->volids,
+        .changed_count = verdict->count};
     ATL_TRY(compute_bin_announce(guest, &drop, &entries, err));
     compute_op_crash_at(op, "recorded");
     const struct atl_list refused = list_refused(&volumes, &entries, guest->arena);
     compute_bin_collect(guest, &entries);
     (void)compute_guest_free_volumes(guest, (const char *const *)refused.items, refused.count);
     compute_bin_limit_states(guest);
+    if (is_return && refused.count > 0)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the bin has no room for the present state of the guest");
     return atl_task_stopped(guest->task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped")
                                          : ATL_OK;
 }
@@ -128,19 +147,27 @@ static enum atl_code discard_copies(struct compute_op *op, struct atl_error *err
 const struct compute_operation compute_keep_state_operation = {
     .name = "keepstate", .lock = "rollback", .settle = discard_copies, .creates_volumes = true};
 
+enum atl_code compute_op_keep_state(struct compute_op *op, const struct compute_bin_verdict *verdict,
+                                    struct atl_error *err)
+{
+    const struct compute_operation *next = op->operation;
+    op->operation = &compute_keep_state_operation;
+    ATL_TRY(op->kind->lock(op, err));
+    compute_op_crash_at(op, "locked");
+    const enum atl_code code = keep_state(op, verdict, next != &compute_rollback_operation, err);
+    if (code != ATL_OK)
+        return compute_op_undo(op, code);
+    op->operation = next;
+    return ATL_OK;
+}
+
 enum atl_code compute_op_roll_back(struct compute_op *op, bool is_for_good, struct atl_error *err)
 {
     struct compute_bin_verdict verdict = {0};
     ATL_TRY(compute_op_check(op, err));
     ATL_TRY(compute_op_foresee_rollback(op, is_for_good, &verdict, err));
     if (verdict.fate == ATL_BIN_IS_KEPT) {
-        op->operation = &compute_keep_state_operation;
-        ATL_TRY(op->kind->lock(op, err));
-        compute_op_crash_at(op, "locked");
-        const enum atl_code code = keep_state(op, &verdict, err);
-        if (code != ATL_OK)
-            return compute_op_undo(op, code);
-        op->operation = &compute_rollback_operation;
+        ATL_TRY(compute_op_keep_state(op, &verdict, err));
     } else if (verdict.fate == ATL_BIN_HAS_NO_VOLUME) {
         for (size_t i = 0; i < verdict.count; i++)
             log_unkept(op, verdict.volids[i], atl_bin_judge_volume(verdict.facts[i]));

@@ -17,6 +17,19 @@ extern const struct compute_operation compute_keep_state_operation;
 enum atl_code compute_op_foresee_rollback(struct compute_op *op, bool is_for_good,
                                           struct compute_bin_verdict *ret_verdict, struct atl_error *err);
 
+/* The same for these volumes. */
+enum atl_code compute_op_foresee_state(struct compute_op *op, const char *const *volumes, size_t count,
+                                       struct compute_bin_verdict *ret_verdict, struct atl_error *err);
+
+/*
+ * Locks and stops the guest, and copies its state into the bin. The guest stays locked for op->operation.
+ * Only a rollback goes on without a volume that the bin cannot keep.
+ */
+enum atl_code compute_op_keep_state(struct compute_op *op, const struct compute_bin_verdict *verdict,
+                                    struct atl_error *err);
+/* Returns the name of the guest, or NULL. */
+const char *compute_op_guest_name(struct compute_op *op);
+
 /* Runs an operation that has been set up as compute_rollback_operation. */
 enum atl_code compute_op_roll_back(struct compute_op *op, bool is_for_good, struct atl_error *err);
 

@@ -9,6 +9,7 @@
 #include "pure/base/revision.h"
 #include "pure/config/collection.h"
 #include "pure/formats/calendar.h"
+#include "pure/guest/bin.h"
 
 #define FLEET_FILE   "fleets.cfg"
 #define FLEET_FOLDER ".state/fleet/"
@@ -120,6 +121,9 @@ uint32_t fleet_limit(const Atoll__Fleet__V1__Fleet *settings);
 
 /* Adds the record of a new member or base. Returns NULL if no number is free. */
 struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base);
+/* Adds the member that this entry of the bin was, if it went there since that time, and the fleet lacks one.
+ */
+void fleet_revive_member(struct fleet *fleet, const Atoll__Bin__V1__Record *entry, int64_t since);
 /* name: that of the member, or the id of its guest. Returns NULL if there is none. */
 struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *name);
 /* Tests the file of a guest with the record's id. Sets `marked_identity`. */

@@ -73,6 +73,29 @@ struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base)
     return member;
 }
 
+void fleet_revive_member(struct fleet *fleet, const Atoll__Bin__V1__Record *entry, int64_t since)
+{
+    size_t living = 0;
+    for (size_t i = 0; i < fleet->members.count; i++)
+        living += fleet_is_counted(fleet, fleet->members.items[i]);
+    if (living >= fleet->wanted || atl_bin_state_of(entry) != ATL_BIN_KEPT || entry->time < since ||
+        !atl_text_is(entry->fleet, fleet->settings->fleet) ||
+        entry->fleet_version != fleet->settings->version)
+        return;
+    struct fleet_member *member = fleet_add_member(fleet, false);
+    if (member == NULL)
+        return;
+
+    Atoll__Fleet__V1__Record *record = member->record;
+    record->bin_entry = entry->id;
+    record->name = entry->name ?: record->name;
+    record->vmid = entry->vmid;
+    record->node = entry->node;
+    record->is_container = strcmp(entry->type, "lxc") == 0;
+    record->identity =
+        atl_guest_identity_read(entry->config.data, entry->config.len, entry->vmid, fleet->arena);
+}
+
 struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *name)
 {
     uint64_t vmid = 0;

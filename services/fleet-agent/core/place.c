@@ -119,6 +119,8 @@ static bool place_clone(struct fleet *fleet, Atoll__Fleet__V1__Record *record,
 
 bool fleet_place(struct fleet *fleet, Atoll__Fleet__V1__Record *record)
 {
+    if (record->bin_entry != NULL) /* its volumes have their node */
+        return true;
     if (!record->is_base && fleet_needs_base(fleet)) {
         const struct fleet_member *base = fleet_find_base(fleet);
         return base != NULL && base->record->phase == FLEET_READY && place_clone(fleet, record, &base->guest);

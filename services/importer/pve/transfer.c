@@ -133,6 +133,7 @@ void importer_transfer_forget(struct importer_worker *worker, uint32_t vmid)
     struct atl_error error = {0};
     pb_storage_delete_volume_request_set_node(&request, atl_task_node(worker->task));
     pb_storage_delete_volume_request_set_storage(&request, ATL_IMPORT_STORAGE);
+    pb_storage_delete_volume_request_set_for_good(&request, true);
     enum atl_code code = list_backups(worker, vmid, &rows, &error);
     for (size_t i = 0; code == ATL_OK && i < rows->n_entry; i++) {
         request.volume = rows->entry[i]->volid;

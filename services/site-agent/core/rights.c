@@ -26,7 +26,7 @@ static const char *const guest_privileges[] = {"VM.Audit",    "VM.PowerMgmt",   
 static const char *const harmless_parameters[] = {
     "node",         "vmid",    "timeout", "forceStop", "snapname",  "description",
     "display-name", "vmstate", "start",   "force",     "websocket", "generate-password",
-    "serial",       "width",   "height",  "proxy",     "preview"};
+    "serial",       "width",   "height",  "proxy",     "preview",   "preview-digest"};
 
 static const char *const filtered_lists[] = {
     "/cluster/resources", "/cluster/tasks",    "/nodes",
@@ -67,6 +67,12 @@ static atl_privs privileges_of(const char *const *names)
     for (; names != NULL && *names != NULL; names++)
         privs |= atl_priv_from_text(*names);
     return privs;
+}
+
+/* The site checks Data.Destroy itself, against the token with which this cluster calls it. */
+static bool are_all(atl_privs privs)
+{
+    return (privs | atl_priv_destroy()) == atl_privs_all();
 }
 
 static atl_privs find_granted(const struct site_viewer *viewer, const char *folder, const char *name,
@@ -206,7 +212,7 @@ static bool administers_request(const struct site_viewer *viewer, const struct s
     uint64_t vmid = 0;
     if (viewer->sees_all || !viewer->is_admin || request->rpc == NULL)
         return viewer->sees_all;
-    return id == NULL || (atl_uint_from_text(id, &vmid) && granted_on_guest(viewer, vmid) == atl_privs_all());
+    return id == NULL || (atl_uint_from_text(id, &vmid) && are_all(granted_on_guest(viewer, vmid)));
 }
 
 enum atl_code site_viewer_check(const struct site_viewer *viewer, const struct site_request *request,
@@ -287,7 +293,7 @@ static void write_path(const struct site_viewer *viewer, const char *path, struc
     atl_privs privs = viewer->is_admin ? atl_privs_all() : 0;
     if (atl_uint_from_text(atl_text_after(path, "/vms/") ?: "", &vmid))
         privs = granted_on_guest(viewer, vmid);
-    if (!viewer->is_admin || privs != atl_privs_all())
+    if (!viewer->is_admin || !are_all(privs))
         privs &= privileges_of(guest_privileges);
 
     const char *comma = "";
@@ -308,7 +314,8 @@ void site_viewer_write_permissions(const struct site_viewer *viewer, const char 
     write_path(viewer, path ?: "/", out);
     for (size_t i = 0; path == NULL && !viewer->sees_all && i < viewer->resources->guests.count; i++) {
         const struct site_row *row = viewer->resources->guests.items[i].value;
-        if (granted_on_guest(viewer, row->vmid) == (viewer->is_admin ? atl_privs_all() : 0))
+        const atl_privs granted = granted_on_guest(viewer, row->vmid);
+        if (viewer->is_admin ? are_all(granted) : granted == 0)
             continue;
         ATL_FREE_AT_EXIT char *guest = atl_format("/vms/%" PRIu32, row->vmid);
         atl_buf_char(out, ',');

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "core/guest/snapshots.h"
 #include "core/vm/config.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
@@ -43,6 +44,7 @@ struct placing {
     uint32_t vmid;
     struct atl_list *lost;
     struct atl_arena *arena;
+    bool keeps_stayed;
 };
 
 /* Returns NULL for a lost volume. */
@@ -55,6 +57,9 @@ static const char *place_word(const struct placing *placing, const char *word)
     for (size_t i = 0; i < record->n_volume; i++)
         if (atl_volid_same(word, record->volume[i]->volid))
             return record->volume[i]->place;
+    for (size_t i = 0; placing->keeps_stayed && i < record->n_stayed; i++)
+        if (atl_volid_same(word, record->stayed[i]))
+            return word;
     const char *name = strchr(word, ':') + 1;
     const char *cloud_init = strstr(name, "-cloudinit");
     if (cloud_init != NULL && owner == record->vmid) /* each start writes it anew */
@@ -88,7 +93,8 @@ static bool place_line(const struct placing *placing, const char *line, struct a
 char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *record, uint32_t vmid,
                                 struct atl_list *lost, struct atl_arena *arena)
 {
-    const struct placing placing = {record, vmid, lost, arena};
+    const struct placing placing = {record, vmid, lost, arena,
+                                    record->transit != NULL && record->transit->is_dropped};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     ATL_BUF_AT_EXIT struct atl_buf placed = {0};
     for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
@@ -108,6 +114,27 @@ char *compute_bin_disown_memory(const char *text, struct atl_arena *arena)
         if (!atl_text_begins(line + strspn(line, " \t"), "vmstate-digest"))
             atl_buf_add(&out, line, (size_t)(atl_text_next_line(line) - line));
     return out.length < strlen(text) ? atl_arena_strdup(arena, out.data ?: "") : NULL;
+}
+
+char *compute_bin_leave_out_stayed(const char *text, const Atoll__Bin__V1__Record *record,
+                                   struct atl_list *left_out, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {};
+    bool is_snapshot = false;
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
+        const size_t length = (size_t)(atl_text_next_line(line) - line);
+        const char *stayed = NULL;
+        if (line[0] == '[')
+            is_snapshot = compute_snapshots_is_snapshot(
+                &(struct atl_section){.name = atl_arena_strndup(arena, line + 1, strcspn(line + 1, "]\n"))});
+        for (size_t i = 0; is_snapshot && line[0] != '#' && i < record->n_stayed; i++)
+            stayed = atl_volid_named(line, length, record->stayed[i]) ? record->stayed[i] : stayed;
+        if (stayed != NULL)
+            atl_list_add(left_out, stayed, arena);
+        else
+            atl_buf_add(&out, line, length);
+    }
+    return atl_arena_strdup(arena, out.data ?: "");
 }
 
 char *compute_bin_setting_of(const char *text, const char *volid, struct atl_arena *arena)

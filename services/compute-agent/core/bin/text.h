@@ -14,7 +14,8 @@ char *compute_bin_entry_of(const char *text, struct atl_arena *arena);
 
 /*
  * Replaces each kept volume with its `place`. Removes the settings with any other volume of a guest, because
- * another guest may have that name by now, and adds these volumes to `lost`.
+ * another guest may have that name by now, and adds these volumes to `lost`. An entry that is on its way back
+ * to its place keeps the volumes of `stayed`.
  */
 char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *record, uint32_t vmid,
                                 struct atl_list *lost, struct atl_arena *arena);
@@ -24,6 +25,12 @@ char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *
  * Without its digest, Atoll does not resume it. Returns NULL if the text has no such memory.
  */
 char *compute_bin_disown_memory(const char *text, struct atl_arena *arena);
+/*
+ * Takes the volumes that have stayed with the restored guest out of the snapshots of the former one, because
+ * the restore has deleted their snapshots. Adds these volumes to `left_out`.
+ */
+char *compute_bin_leave_out_stayed(const char *text, const Atoll__Bin__V1__Record *record,
+                                   struct atl_list *left_out, struct atl_arena *arena);
 
 /* Returns the setting of the present configuration that names the volume, or NULL. */
 char *compute_bin_setting_of(const char *text, const char *volid, struct atl_arena *arena);

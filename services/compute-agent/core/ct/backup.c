@@ -123,7 +123,7 @@ static const Atoll__Lxc__V1__Mp *find_kept(const Atoll__Lxc__V1__Config *present
                                            const Atoll__Lxc__V1__Mp *saved)
 {
     const Atoll__Lxc__V1__Mp *kept = NULL;
-    if (present == NULL || saved->has_backup || saved->volume == NULL || saved->volume[0] == '/')
+    if (present == NULL || saved->backup || saved->volume == NULL || saved->volume[0] == '/')
         return NULL;
     for (size_t i = 0; i < present->n_mp; i++) {
         const Atoll__Lxc__V1__Mp *mp = present->mp[i]->value;

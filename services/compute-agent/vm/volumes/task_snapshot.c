@@ -7,7 +7,7 @@
 #include "guest/keep_current.h"
 #include "io/random.h"
 #include "operation/preview.h"
-#include "operation/rollback.h"
+#include "operation/return.h"
 #include "pure/base/foreign.h"
 #include "pure/storage/volid.h"
 #include "vm/qmp.h"
@@ -321,8 +321,22 @@ static enum atl_code settle_rollback(struct compute_vm_task *worker, struct atl_
     const Atoll__Guest__V1__Journal *journal = compute_vm_journal_read(&worker->file);
     const bool was_copying =
         journal != NULL && compute_find_operation(journal->name) == &compute_keep_state_operation;
-    return compute_vm_operate(worker,
-                              was_copying ? &compute_keep_state_operation : &compute_rollback_operation, err);
+    if (was_copying)
+        return compute_vm_operate(worker, &compute_keep_state_operation, err);
+    return compute_vm_operate(
+        worker, worker->spec->returns ? &compute_return_operation : &compute_rollback_operation, err);
+}
+
+static enum atl_code return_from_bin(struct compute_vm_task *worker, struct atl_error *err)
+{
+    struct compute_op op = compute_vm_op(worker, &compute_return_operation);
+    const bool has_run = compute_vm_is_active(worker);
+    ATL_TRY(compute_op_return(&op, err));
+    compute_guest_release_lock(&worker->guest);
+    if (!has_run)
+        return ATL_OK;
+    ATL_TRY(compute_vm_lock_guest(worker, err));
+    return compute_vm_is_active(worker) ? ATL_OK : compute_vm_start_guest(worker, err);
 }
 
 enum atl_code compute_vm_task_rollback(struct atl_task *task, struct atl_error *err)
@@ -331,6 +345,8 @@ enum atl_code compute_vm_task_rollback(struct atl_task *task, struct atl_error *
     ATL_TRY(compute_vm_task_init(&worker, task, err));
     if (worker.spec->upid != NULL)
         return settle_rollback(&worker, err);
+    if (worker.spec->returns)
+        return return_from_bin(&worker, err);
     struct compute_op op = compute_vm_op(&worker, &compute_rollback_operation);
     ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as, op.snapname, err));
     ATL_TRY(compute_op_roll_back(&op, worker.spec->for_good, err));
