@@ -10,13 +10,20 @@
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
-/* Prints how to undo a deletion or a rollback. That action has succeeded, so errors are ignored. */
-void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid)
+static bool may_use_bin(const struct cli_args *args)
 {
     const struct atl_rpc *rpc = args->command->rpc;
-    const bool is_rollback = rpc->input == &atl_msg_guest_v1_RollbackRequest;
-    if ((rpc != &atl_rpc_qemu_v1_Qemu_Delete && rpc != &atl_rpc_lxc_v1_Lxc_Delete && !is_rollback) ||
-        !isatty(STDERR_FILENO))
+    return (rpc->verb == ATL_DELETE && atl_message_field(rpc->input, "for-good") != NULL) ||
+           rpc->input == &atl_msg_guest_v1_RollbackRequest ||
+           ((rpc == &atl_rpc_qemu_v1_Qemu_Create || rpc == &atl_rpc_lxc_v1_Lxc_Create) &&
+            cli_args_value(args, "force") != NULL);
+}
+
+/* Prints how to undo an action that has put something into the bin. It has succeeded, so errors are ignored.
+ */
+void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid)
+{
+    if (!may_use_bin(args) || !isatty(STDERR_FILENO))
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
@@ -32,7 +39,6 @@ void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport 
     (void)fflush(stdout);
     for (size_t i = 0; i < list->n_entry; i++)
         if (atl_text_is(list->entry[i]->task, upid))
-            (void)fprintf(stderr, "To bring %s: atoll bin restore %s\n",
-                          is_rollback ? "the previous state back as a second guest" : "it back",
-                          list->entry[i]->entry);
+            (void)fprintf(stderr, "To take it back: atoll undo, or later atoll bin restore %s%s\n",
+                          list->entry[i]->entry, list->entry[i]->replaced ? " --replace" : "");
 }

@@ -71,7 +71,8 @@ bool cli_is_remote(const struct cli_args *args);
 enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport,
                                 struct atl_arena *arena, struct atl_error *err);
 /* On a terminal, asks for the confirmation of `atoll recovery recover`, and adds it to the parameters. */
-enum atl_code cli_recovery_confirm(struct cli_args *args, struct atl_error *err);
+enum atl_code cli_recovery_confirm(struct cli_args *args, const struct cli_transport *transport,
+                                   struct atl_arena *arena, struct atl_error *err);
 
 /* Prints a warning to standard error, only once even if several calls return it. */
 void cli_warn(const char *text);
@@ -167,7 +168,7 @@ void cli_print_if_stopped(const struct cli_args *args, const struct cli_transpor
 void cli_print_confirmation(const struct cli_args *args, const struct cli_transport *transport,
                             const struct cli_commands *commands, const char *json);
 
-/* bin.c. If the task has put a guest into the bin, shows the command that brings it back on a terminal. */
+/* bin.c. If the task has put something into the bin, shows the command that brings it back on a terminal. */
 void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid);
 
 /* Returns the task id if the answer is a single string, otherwise NULL. */
@@ -325,6 +326,12 @@ int cli_write_man_pages(const struct cli_commands *commands, const char *folder)
 
 /* Prints the answer to --preview (preview.c). Errors: ATL_E_STATE the real call would be refused. */
 enum atl_code cli_preview_print(const struct cli_args *args, const char *json, struct atl_error *err);
+/*
+ * Adds the digest of the command's preview, so that the call does only what it would do now. identity: that
+ * of the guest that the user has selected, or NULL. Errors: ATL_E_CONFLICT another guest has its id.
+ */
+enum atl_code cli_preview_bind(struct cli_args *args, const struct cli_transport *transport,
+                               const char *identity, struct atl_arena *arena, struct atl_error *err);
 /* Returns only those errors. */
 enum atl_code cli_preview_check(const char *json, struct atl_error *err);
 

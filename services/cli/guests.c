@@ -123,6 +123,11 @@ static void begin_step(const struct batch *batch, json_object *guest, struct ste
     step->is_needless = is_needless(batch, step);
     if (step->is_needless)
         return;
+    if (cli_selects_by_name(batch->args))
+        step->code = cli_preview_bind(&step->args, batch->transport, atl_json_text(guest, "identity"),
+                                      batch->arena, &step->error);
+    if (step->code != ATL_OK)
+        return;
     step->code = batch->transport->call(batch->transport->self, step->args.command->rpc, step->args.params,
                                         step->args.count, &json, &step->errors, &step->error);
     step->upid = step->code == ATL_OK ? cli_upid_of(batch->arena, json.data) : NULL;

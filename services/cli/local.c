@@ -21,6 +21,7 @@
 #include "bus/bus.h"
 #include "bus/directory.h"
 #include "channel.h"
+#include "io/current_task.h"
 #include "pure/base/text.h"
 #include "pure/codec/audit.h"
 #include "pure/codec/preview.h"
@@ -261,7 +262,7 @@ static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ProtobufCMessage *input = NULL;
     params = add_ssh_connection(rpc, params, &count, &arena);
-    struct atl_preview_choice choice = {rpc, params, count};
+    struct atl_preview_choice choice = {.rpc = rpc, .params = params, .count = count};
     enum atl_code code = atl_preview_choose(&choice, &arena, errors);
     if (code == ATL_OK)
         code = atl_params_decode(rpc->input, choice.params, choice.count, &arena, &input, errors);
@@ -276,6 +277,15 @@ static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,
     struct atl_call_options options = {.assertion = as_user ? local->assertion : NULL,
                                        .assertion_size = as_user ? local->assertion_size : 0,
                                        .node = route.node};
+    if (choice.digest != NULL) {
+        const ProtobufCMessage *preview = NULL;
+        ATL_TRY(atl_bus_call_wait(route.bus, atl_preview_of(rpc), input, &options, &arena, &preview, err));
+        ATL_TRY(atl_preview_check_digest((const void *)preview, choice.digest, err));
+    }
+
+    char action[ATL_ACTION_ID_SIZE];
+    atl_action_begin(action);
+    options.action = is_change(choice.rpc) ? action : NULL;
     (void)atl_bus_call(route.bus, choice.rpc, input, &options, on_reply, &answer);
     (void)atl_loop_wait(local->loop, &answer.has_arrived, ATL_NO_TIMEOUT);
     record_change(local, choice.rpc, input, answer.code);

@@ -4,6 +4,7 @@
 
 #include "cli.h"
 #include "core/units.h"
+#include "pure/codec/preview.h"
 #include "pure/formats/json_read.h"
 
 static void add_item_time(json_object *item, const char *key, const char *words, struct atl_buf *out)
@@ -67,4 +68,41 @@ enum atl_code cli_preview_print(const struct cli_args *args, const char *json, s
         ATL_TRY(cli_print_answer(&plain, json, err));
     }
     return cli_preview_check(json, err);
+}
+
+static bool names_other_guest(json_object *preview, const char *identity)
+{
+    static const char *const parts[] = {"lost", "recoverable", "changes"};
+    for (size_t i = 0; identity[0] != '\0' && i < ATL_COUNT(parts); i++) {
+        json_object *first = atl_json_at(atl_json_get(preview, parts[i]), 0);
+        if (atl_json_get(first, "identity") != NULL)
+            return strcmp(atl_json_text(first, "identity"), identity) != 0;
+    }
+    return false;
+}
+
+enum atl_code cli_preview_bind(struct cli_args *args, const struct cli_transport *transport,
+                               const char *identity, struct atl_arena *arena, struct atl_error *err)
+{
+    const struct atl_rpc *rpc = args->command->rpc;
+    ATL_BUF_AT_EXIT struct atl_buf json = {};
+    if (atl_preview_of(rpc) == NULL || cli_args_value(args, atl_preview_digest_field.name) != NULL ||
+        cli_args_value(args, atl_preview_field.name) != NULL)
+        return ATL_OK;
+    struct atl_param *params = atl_arena_array(arena, struct atl_param, args->count + 1);
+    memcpy(params, args->params, args->count * sizeof *params);
+    params[args->count] = (struct atl_param){atl_preview_field.name, "1"};
+    /* The call itself reports an error. Some parameters have no preview, and an older node has no digest. */
+    if (transport->call(transport->self, rpc, params, args->count + 1, &json, &(struct atl_errors){},
+                        &(struct atl_error){}) != ATL_OK)
+        return ATL_OK;
+
+    ATL_JSON_AT_EXIT json_object *preview = json_tokener_parse(json.data);
+    const char *digest = atl_json_text(preview, "digest");
+    if (names_other_guest(preview, identity ?: ""))
+        return atl_fail(err, ATL_E_CONFLICT, NULL,
+                        "another guest has taken its id meanwhile; nothing was changed");
+    return digest[0] != '\0'
+               ? cli_args_add(args, atl_preview_digest_field.name, atl_arena_strdup(arena, digest), err)
+               : ATL_OK;
 }

@@ -178,6 +178,7 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
                                   struct atl_arena *arena, struct atl_buf *ret_json,
                                   struct atl_errors *errors, struct atl_error *err)
 {
+    const bool is_by_name = cli_selects_by_name(args);
     ATL_TRY(adapt_new_rule(args, err));
     enum atl_code code = cli_backup_begin(args, arena, err);
     if (code == ATL_OK)
@@ -193,7 +194,9 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
     if (code == ATL_OK)
         code = cli_ceph_confirm(args, transport, arena, errors, err);
     if (code == ATL_OK)
-        code = cli_recovery_confirm(args, err);
+        code = cli_recovery_confirm(args, transport, arena, err);
+    if (code == ATL_OK && is_by_name)
+        code = cli_preview_bind(args, transport, NULL, arena, err);
     if (code == ATL_OK)
         code = cli_proof_confirm(args, transport, arena, errors, err);
     if (code == ATL_OK)

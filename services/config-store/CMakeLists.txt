@@ -19,7 +19,7 @@ set(crypt -Wl,--push-state,--no-as-needed,${CRYPT_LIBRARY},--pop-state)
 
 # Everything but main(): tests and benchmarks link it too.
 atl_library(config_store_shell config.c reply.c cluster/rpc_wake.c
-  LIBS config_store_core config_store_backends atl_ha atl_store_client atl_member atl_rest PkgConfig::CONFIG_JSON
+  LIBS config_store_core config_store_backends atl_ha atl_store_client atl_client atl_member atl_rest PkgConfig::CONFIG_JSON
   PkgConfig::CONFIG_TLS PkgConfig::ARGON2 ${crypt} Threads::Threads)
 target_include_directories(config_store_shell PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "atoll/changes/v1/changes.atl.h"
 #include "atoll/local/v1/local.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "core/everyday.h"
@@ -590,7 +591,8 @@ static enum atl_code add_storage(struct reader *r)
 static enum atl_code check_positionals(const struct reader *r)
 {
     const struct cli_args *args = r->args;
-    if (cli_is_launch(args->command->rpc) || args->link.form == CLI_FORM_FACTORS)
+    if (cli_is_launch(args->command->rpc) || args->link.form == CLI_FORM_FACTORS ||
+        args->command->rpc == &atl_rpc_changes_v1_Changes_UndoActions)
         return ATL_OK;
     for (size_t i = r->positional_at; i < r->positionals; i++) {
         const char *name = r->positional[i];

@@ -282,6 +282,8 @@ const struct atl_field *cli_command_field(const struct cli_command *command, con
         return field;
     if (strcmp(name, atl_preview_field.name) == 0 && atl_preview_of(command->rpc) != NULL)
         return &atl_preview_field;
+    if (strcmp(name, atl_preview_digest_field.name) == 0 && atl_preview_of(command->rpc) != NULL)
+        return &atl_preview_digest_field;
     size_t base = strlen(name);
     while (base > 0 && isdigit((unsigned char)name[base - 1]))
         base--;
@@ -344,9 +346,10 @@ static size_t collect_options(const struct atl_message *message, const struct at
 const struct atl_field **cli_option_fields(const struct atl_rpc *rpc, struct atl_arena *arena)
 {
     const struct atl_field **fields =
-        atl_arena_array(arena, const struct atl_field *, collect_options(rpc->input, NULL, 0) + 2);
+        atl_arena_array(arena, const struct atl_field *, collect_options(rpc->input, NULL, 0) + 3);
     const size_t count = collect_options(rpc->input, fields, 0);
     fields[count] = atl_preview_of(rpc) != NULL ? &atl_preview_field : NULL;
+    fields[count + 1] = fields[count] != NULL ? &atl_preview_digest_field : NULL;
     return fields;
 }
 

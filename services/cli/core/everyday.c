@@ -21,7 +21,7 @@ const struct cli_everyday cli_everyday_commands[] = {
     {"suspend", "vm", "GUEST...", "Pauses guests.", "suspend web", NULL},
     {"resume", "vm", "GUEST...", "Resumes paused guests.", "resume web", NULL},
     {"delete", "vm", "GUEST...",
-     "Deletes stopped guests with their disks. 'atoll bin list' shows those that can be brought back.",
+     "Deletes stopped guests with their disks. 'atoll undo' or 'atoll bin restore' brings them back.",
      "delete web --preview\ndelete --tag test --yes", NULL},
     {.word = "rm"},
     {"shell", "vm", "GUEST", "Opens a root shell in a container, or the serial console of a virtual machine.",
@@ -34,7 +34,7 @@ const struct cli_everyday cli_everyday_commands[] = {
      "snapshot rollback web before-upgrade\nsnapshot delete web before-upgrade",
      NULL},
     {"rollback", "vm", "GUEST NAME",
-     "Returns a guest to a snapshot. Its present disks and settings are lost.",
+     "Returns a guest to a snapshot. 'atoll undo' brings its present state back.",
      "rollback web before-upgrade --start", NULL},
     {"status", "vm", "GUEST",
      "Shows the state and resource usage of a guest. 'atoll cluster status' shows that of the cluster.",
@@ -50,6 +50,8 @@ const struct cli_everyday cli_everyday_commands[] = {
      "Copies a guest or a template. Without --newid, the copy gets the next free id.", "clone web web2",
      "name"},
     {"migrate", "vm", "GUEST NODE", "Moves a guest to another node.", "migrate web n2", "target"},
+    {"undo", "changes", "[ID]", "Takes back your last action, or one from 'atoll changes list'.",
+     "undo --preview\nundo\nundo --user ci@pve!deploy --since 1h --yes", NULL},
     {0},
 };
 
@@ -141,6 +143,14 @@ bool cli_is_batch(const struct cli_args *args)
 bool cli_is_id(const char *word)
 {
     return word[0] != '\0' && word[strspn(word, "0123456789")] == '\0';
+}
+
+bool cli_selects_by_name(const struct cli_args *args)
+{
+    for (size_t i = 0; i < args->count; i++)
+        if (strcmp(args->params[i].name, "vmid") == 0 && !cli_is_id(args->params[i].value))
+            return true;
+    return args->tag != NULL;
 }
 
 static void take_snapshot_name(struct cli_args *args)

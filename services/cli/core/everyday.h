@@ -49,5 +49,7 @@ const char *cli_typed_words(const struct cli_args *args, struct atl_arena *arena
 
 /* True for digits, which are never the name of a guest. */
 bool cli_is_id(const char *word);
+/* True if the user has given a guest by its name, or guests by a tag. */
+bool cli_selects_by_name(const struct cli_args *args);
 
 #endif

@@ -1,6 +1,7 @@
 /* Chooses the parameters of a method that are arguments of its command. */
 #include <string.h>
 
+#include "atoll/changes/v1/changes.atl.h"
 #include "atoll/export/v1/pve.atl.h"
 #include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/lxc/v1/launch.atl.h"
@@ -124,6 +125,8 @@ size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const
         return list_fleet_positionals(rpc, names);
     if (rpc == &atl_rpc_node_v1_NodeUpgrades_Upgrade)
         names[0] = "nodes";
+    else if (rpc == &atl_rpc_changes_v1_Changes_UndoActions)
+        names[0] = "id";
     else if (rpc->service == &atl_svc_kubernetes_v1_Clusters && is_required(rpc, "name"))
         names[0] = "name";
     else if (is_required(rpc, "plan") || is_required(rpc, "site"))

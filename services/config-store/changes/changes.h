@@ -6,6 +6,7 @@
 #define CONFIG_CHANGES_CHANGES_H
 
 #include "config.h"
+#include "task/task.h"
 
 #define CONFIG_CHANGES_FILE "changes.db"
 
@@ -13,5 +14,8 @@
 struct config_changes *config_changes_new(struct config_service *config);
 /* Writes what waits. */
 void config_changes_free(struct config_changes **changes);
+
+#define CONFIG_UNDO_TASK "undo"
+atl_task_fn config_task_undo; /* task_undo.c */
 
 #endif

@@ -100,6 +100,15 @@ void config_changes_find(struct config_changes *changes, struct atl_request *req
 void config_changes_handle_blank(struct config_changes *changes, struct atl_request *request,
                                  const Atoll__Changes__V1__GetRequest *in);
 
+/* rpc_actions.c */
+enum atl_code config_changes_handle_undo_actions(struct config_changes *changes, struct atl_request *request,
+                                                 const Atoll__Changes__V1__UndoActionsRequest *in,
+                                                 struct atl_error *err);
+enum atl_code config_changes_handle_plan(struct config_changes *changes, struct atl_request *request,
+                                         const Atoll__Changes__V1__PlanRequest *in, struct atl_error *err);
+enum atl_code config_changes_handle_sign(struct config_changes *changes, struct atl_request *request,
+                                         const Atoll__Task__V1__Nothing *in, struct atl_error *err);
+
 /* rpc_undo.c */
 void config_changes_handle_undo(struct config_changes *changes, struct atl_request *request,
                                 const Atoll__Changes__V1__UndoRequest *in);

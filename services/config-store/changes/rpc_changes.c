@@ -248,6 +248,9 @@ static void get_change(struct config_changes *changes, struct atl_request *reque
 
 ATL_HANDLERS(changes_v1_Changes, struct config_changes, .ListChanges_try = list_changes,
              .GetChange = get_change, .UndoChange = config_changes_handle_undo,
+             .UndoActions_try = config_changes_handle_undo_actions,
+             .UndoActionsPreview_try = config_changes_handle_undo_actions,
+             .Plan_try = config_changes_handle_plan, .Sign_try = config_changes_handle_sign,
              .BlankChange = config_changes_handle_blank, .Fetch_try = config_changes_handle_fetch);
 
 void config_changes_serve(struct config_changes *changes)

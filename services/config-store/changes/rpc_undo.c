@@ -1,7 +1,6 @@
 /* Undoes a change: plans the call, checks the later entries, and makes the call as the user. */
 #include <string.h>
 
-#include "atoll/firewall/v1/common.atl.h"
 #include "changes/internal.h"
 #include "core/changes/undo.h"
 #include "pure/base/text.h"
@@ -11,6 +10,7 @@ struct undo_op { /* lives as long as the request */
     struct config_changes *changes;
     struct config_change_scan scan;
     struct config_undo undo;
+    struct config_change_id id;
     struct atl_revision planned_at;
     struct atl_error refusal; /* from a later entry */
 };
@@ -67,15 +67,9 @@ static void call_ordinary_method(void *user)
     struct undo_op *op = user;
     const struct config_undo *undo = &op->undo;
     const struct config_service *config = op->changes->config;
-    struct atl_errors *errors = atl_arena_new(undo->arena, struct atl_errors);
     ProtobufCMessage *input = NULL;
-    if (op->refusal.code != ATL_OK) {
+    if (op->refusal.code != ATL_OK || config_undo_decode(undo, &input, &op->refusal) != ATL_OK) {
         atl_request_fail(op->scan.request, &op->refusal, NULL);
-        return;
-    }
-    if (atl_params_decode(undo->rpc->input, undo->params.items, undo->params.count, undo->arena, &input,
-                          errors) != ATL_OK) {
-        refuse_undo(op->scan.request, &(const struct atl_error){.code = ATL_E_INVALID}, errors);
         return;
     }
 
@@ -88,18 +82,12 @@ static void call_ordinary_method(void *user)
 static bool check_later_entry(const struct config_found_change *found, void *user)
 {
     struct undo_op *op = user;
-    return config_undo_check_later(&op->undo, found->stored, &op->refusal) == ATL_OK;
-}
-
-/* The firewall refuses a change that cuts off the caller, so it needs the caller's addresses. */
-static void add_guard(struct config_undo *undo, const Atoll__Firewall__V1__Guard *guard)
-{
-    struct atl_param *params = NULL;
-    size_t count = 0;
-    if (guard != NULL && atl_message_field(undo->rpc->input, "server-address") != NULL)
-        atl_params_encode(&atl_msg_firewall_v1_Guard, &guard->base, undo->arena, &params, &count);
-    for (size_t i = 0; i < count; i++)
-        config_undo_add(undo, params[i].name, params[i].value);
+    const Atoll__Changes__V1__Entry *entry = found->stored->entry;
+    if (atl_revision_equal(found->id.revision, op->id.revision) &&
+        config_undo_check_sibling(&op->undo, entry, &op->refusal) != ATL_OK)
+        return false;
+    return config_change_id_compare(found->id, op->id) <= 0 ||
+           config_undo_check_later(&op->undo, found->stored, &op->refusal) == ATL_OK;
 }
 
 static enum atl_code plan_undo(struct undo_op *op, const struct config_found_change *found,
@@ -125,17 +113,18 @@ static void begin_undo(struct config_changes *changes, struct atl_request *reque
     struct atl_arena *arena = atl_request_arena(request);
     struct undo_op *op = atl_arena_new(arena, struct undo_op);
     struct atl_error error;
-    *op = (struct undo_op){.changes = changes, .undo = {.stored = found->stored, .arena = arena}};
+    *op = (struct undo_op){
+        .changes = changes, .id = found->id, .undo = {.stored = found->stored, .arena = arena}};
     if (plan_undo(op, found, &error) != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;
     }
 
-    add_guard(&op->undo, ((const Atoll__Changes__V1__UndoRequest *)input)->guard);
+    config_undo_add_guard(&op->undo, ((const Atoll__Changes__V1__UndoRequest *)input)->guard);
     op->scan = (struct config_change_scan){
         .request = request,
         .query = {.object = op->undo.named.count > 0 ? NULL : found->stored->entry->object,
-                  .after = found->id,
+                  .after = {{found->id.revision.epoch, found->id.revision.number - 1}, CONFIG_CHANGE_GAP},
                   .before = {op->planned_at, CONFIG_CHANGE_GAP},
                   .is_oldest_first = true},
         .visit = check_later_entry,

@@ -12,6 +12,7 @@
 #include "atoll/import/v1/pve.atl.h"
 #include "atoll/store/v1/directory.msg.h"
 #include "bus/directory.h"
+#include "changes/changes.h"
 #include "cluster/daemons.h"
 #include "cluster/format.h"
 #include "cluster/internal.h"
@@ -335,7 +336,9 @@ static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir,
     static const struct atl_message *const secret_specs[] = {
         &atl_msg_cluster_v1_ClusterWork, &atl_msg_access_v1_SyncWork, &atl_msg_import_v1_Work, NULL};
     static const char *const sync_types[] = {CONFIG_SYNC_TASK, NULL};
+    static const char *const undo_types[] = {CONFIG_UNDO_TASK, NULL};
     const struct atl_task_lane lanes[] = {{.types = sync_types, .running_max = 4},
+                                          {.types = undo_types, .running_max = 8},
                                           {.types = config_import_task_types, .running_max = 1}};
     const struct atl_tasks_options options = {.loop = cluster->config->loop,
                                               .service = "config-store",

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "changes/changes.h"
 #include "cluster/address.h"
 #include "cluster/daemons.h"
 #include "cluster/task_internal.h"
@@ -302,9 +303,8 @@ static enum atl_code task_restore(struct atl_task *task, struct atl_error *err)
     return run_task(task, config_cluster_task_restore, err);
 }
 
-const struct atl_task_type config_cluster_tasks[] = {{"clustercreate", task_create},
-                                                     {"clusterjoin", task_join},
-                                                     {"clusterbackup", task_backup},
-                                                     {"clusterrestore", task_restore},
-                                                     {CONFIG_SYNC_TASK, config_task_sync}};
+const struct atl_task_type config_cluster_tasks[] = {
+    {"clustercreate", task_create},       {"clusterjoin", task_join},
+    {"clusterbackup", task_backup},       {"clusterrestore", task_restore},
+    {CONFIG_SYNC_TASK, config_task_sync}, {CONFIG_UNDO_TASK, config_task_undo}};
 const size_t config_cluster_task_count = ATL_COUNT(config_cluster_tasks);

@@ -170,6 +170,9 @@ static bool store_realm(struct config_edit *edit, const void *params)
     struct atl_error error;
     if (draft_realm(op, &draft, &error) != ATL_OK)
         return config_edit_refuse(edit, &error);
+    if (draft.realm != NULL && !atl_object_is_builtin(ATL_OBJECT_REALM, op->name) &&
+        !config_edit_may_set_login(edit, op->name))
+        return false;
     if (draft.realm != NULL && !check_enforcement(edit, op, &draft))
         return false;
 

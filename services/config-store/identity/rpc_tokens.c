@@ -259,6 +259,8 @@ static bool update_token(struct config_edit *edit, const void *input)
         no_such_token(request, id);
         return false;
     }
+    if (params->regenerate && !config_edit_may_set_login(edit, id))
+        return false;
     if (params->has_privsep)
         token->separate = params->privsep;
     if (params->has_expire)

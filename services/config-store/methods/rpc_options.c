@@ -141,6 +141,9 @@ static bool change_options(struct config_edit *edit, const void *params)
     const char *text = config_text_ahead(edit->config, DATACENTER, &size);
     errors->count = 0;
     enum atl_code code = config_datacenter_change(text, size, params, arena, &out, errors, &err);
+    if (code == ATL_OK && atl_cluster_bin_days(out.data) < atl_cluster_bin_days(text))
+        code = atl_authorizer_require_destroy(edit->config->authorizer, atl_request_principal(edit->request),
+                                              "/", "a shorter time for the bin", &err);
     if (code != ATL_OK) {
         atl_buf_done(&out);
         atl_request_fail(edit->request, &err, errors->count > 0 ? errors : NULL);

@@ -247,6 +247,26 @@ static enum atl_code check_administrators(const struct config_edit *edit, struct
     return config_administrators_check(config_administrators_of(before, &facts), after, err);
 }
 
+static enum atl_code check_token_caller(const struct config_edit *edit, struct atl_error *err)
+{
+    if (atl_request_principal(edit->request)->token == NULL || !writes_users(edit))
+        return ATL_OK;
+    struct atl_arena scratch ATL_ARENA_AT_EXIT = {0};
+    size_t size = 0;
+    const char *text = config_text_ahead(edit->config, CONFIG_USERS, &size);
+    atl_acl_build_index(edit->acl);
+    return config_rights_check_change_by_token(atl_acl_parse(text, size, &scratch, NULL), edit->acl, err);
+}
+
+bool config_edit_may_set_login(struct config_edit *edit, const char *login)
+{
+    const struct atl_subject caller = config_edit_caller(edit, edit->acl);
+    struct atl_error error;
+    return caller.token == NULL || strcmp(caller.token, login) == 0 ||
+           config_rights_check_login_by_token(edit->acl, login, &error) == ATL_OK ||
+           config_edit_refuse(edit, &error);
+}
+
 void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void *user)
 {
     struct config_removal removal = removal_of(edit);
@@ -259,7 +279,7 @@ void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void
                                "MiB; remove some first",
                                ACCOUNTS_MIB_MAX);
     else
-        result.code = check_administrators(edit, &result.error);
+        result.code = check_token_caller(edit, &result.error) ?: check_administrators(edit, &result.error);
     if (result.code == ATL_OK)
         result.code = config_removal_complete(&removal, &result.error);
     if (result.code != ATL_OK) {

@@ -52,6 +52,9 @@ bool config_edit_refuse(struct config_edit *edit, const struct atl_error *error)
 struct atl_subject config_edit_caller(const struct config_edit *edit, const struct atl_acl *acl);
 /* Call it before edit->acl changes; see config_rights_check_account(). False: the request was refused. */
 bool config_edit_may_manage(struct config_edit *edit, const char *user);
+/* The same for a new secret of a token, or for new settings of a realm; see
+ * config_rights_check_login_by_token(). */
+bool config_edit_may_set_login(struct config_edit *edit, const char *login);
 /*
  * Call it after edit->acl has changed; see config_rights_check_change(). path is the top of what the change
  * can affect. False: the request was refused.

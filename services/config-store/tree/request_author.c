@@ -43,7 +43,8 @@ struct config_txn config_txn_of_request(const struct config_txn *txn, struct atl
     const struct config_author author = {.node = principal->node,
                                          .service = principal->service,
                                          .user = user_behind(request),
-                                         .task = principal->task};
+                                         .task = principal->task,
+                                         .action = principal->action};
     result.author = atl_arena_copy(atl_request_arena(request), &author, sizeof author);
     return result;
 }

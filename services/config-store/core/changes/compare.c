@@ -7,6 +7,7 @@
 #include "atoll/changes/v1/changes.msg.h"
 #include "core/changes/sheets.h"
 #include "core/tree/path.h"
+#include "pure/base/action.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 #include "pure/formats/lines.h"
@@ -183,6 +184,12 @@ static void add_entry_of(struct config_entries *entries, const struct config_she
     pb_changes_entry_set_via(entry, commit->author.service);
     pb_changes_entry_set_node(entry, commit->author.node);
     pb_changes_entry_set_task(entry, commit->author.task);
+    struct atl_action action;
+    if (atl_action_from_tag(commit->author.action, &action)) {
+        pb_changes_entry_copy_call(entry, arena, action.id);
+        pb_changes_entry_copy_undoes(entry, arena, action.undone[0] != '\0' ? action.undone : NULL);
+        entry->has_redoes = entry->redoes = action.is_redo;
+    }
 
     auto stored = pb_changes_stored_new(arena);
     stored->entry = entry;
@@ -214,10 +221,11 @@ static bool is_unchanged(const struct config_changed_file *file)
 /* Any other file may hold secrets, so the record has only its name. */
 static void read_changed_file(struct config_sheets *sheets, const struct config_changed_file *file)
 {
-    if (is_unchanged(file) || read_node_removal(sheets, file) || config_read_guest(sheets, file) ||
-        config_read_firewall(sheets, file) || config_read_accounts(sheets, file) ||
-        config_read_settings(sheets, file) || config_read_sections(sheets, file) ||
-        config_read_plain_lines(sheets, file) || config_read_secrets(sheets, file))
+    if (is_unchanged(file) || read_node_removal(sheets, file) || config_read_bin(sheets, file) ||
+        config_read_guest(sheets, file) || config_read_firewall(sheets, file) ||
+        config_read_accounts(sheets, file) || config_read_settings(sheets, file) ||
+        config_read_sections(sheets, file) || config_read_plain_lines(sheets, file) ||
+        config_read_secrets(sheets, file))
         return;
 
     struct config_sheet *sheet =
@@ -229,7 +237,8 @@ static void read_changed_file(struct config_sheets *sheets, const struct config_
 
 bool config_changes_wants(const char *path, bool is_deleted)
 {
-    return config_changes_follows(path) || (is_deleted && atl_text_begins(path, NODE_RECORDS));
+    return config_changes_follows(path) || atl_text_begins(path, ATL_BIN_FOLDER) ||
+           strcmp(path, CONFIG_UNDONE_PATH) == 0 || (is_deleted && atl_text_begins(path, NODE_RECORDS));
 }
 
 /* Users see a placeholder of the bin as a guest that is gone. A file with further settings is a guest. */

@@ -41,6 +41,13 @@ int config_change_id_compare(struct config_change_id left, struct config_change_
     return atl_revision_compare(left.revision, right.revision) ?: ATL_COMPARE(left.index, right.index);
 }
 
+const char *config_entry_value(const Atoll__Changes__V1__Entry *entry, const char *key)
+{
+    const Atoll__Changes__V1__Difference *found =
+        ATL_FIND_POINTER(entry->difference, entry->n_difference, key, key);
+    return found != NULL ? found->after ?: found->before : NULL;
+}
+
 static void add_shortened(struct atl_buf *out, const char *text)
 {
     for (size_t count = 0; *text != '\0' && count < SHOWN_CHARACTERS; count++) {

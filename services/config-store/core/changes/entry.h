@@ -8,6 +8,13 @@
 
 #define CONFIG_PART_RULES   "firewall/rules"
 #define CONFIG_PART_OPTIONS "firewall/options"
+/* The hidden entry that an undo leaves when it has taken its action back. */
+#define CONFIG_UNDONE_OBJECT "undo/done"
+/* Keys of an entry of the bin that has gone: it never held anything; it was brought back; a volume has
+ * returned under another name. */
+#define CONFIG_BIN_UNUSED   "unused"
+#define CONFIG_BIN_RETURNED "returned"
+#define CONFIG_BIN_PLACE    "place/"
 /* The index of a gap, which comes after all entries of its last revision. */
 #define CONFIG_CHANGE_GAP UINT32_MAX
 
@@ -20,6 +27,9 @@ struct config_change_id {
 bool config_change_id_from_text(const char *text, struct config_change_id *ret_id);
 char *config_change_id_to_text(struct config_change_id id, struct atl_arena *arena);
 int config_change_id_compare(struct config_change_id left, struct config_change_id right);
+
+/* Returns the value that the key has got, or else the one that it has lost, or NULL. */
+const char *config_entry_value(const Atoll__Changes__V1__Entry *entry, const char *key);
 
 /* Returns a line such as "cores: 1 -> 2, -onboot, +name: web". */
 char *config_change_summary(const Atoll__Changes__V1__Entry *entry, struct atl_arena *arena);

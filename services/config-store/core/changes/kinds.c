@@ -15,7 +15,8 @@
  */
 static const struct config_change_kind other_kinds[] = {
     {"guest", NULL, "/vms/", "VM.Audit", NULL},
-    {"node", NULL, "/", "Sys.Audit", NULL},
+    {"bin", NULL, "/", "Sys.Syslog", NULL},
+    {"node", NULL, "/", "Sys.Audit", "/nodes/{node}/config"},
     {"file", NULL, "/", "Sys.Syslog", NULL},
     {"user", "user.cfg", "/access/groups", "Sys.Audit User.Modify", NULL},
     {"token", "user.cfg", "/access/groups", "User.Modify", NULL},

@@ -72,6 +72,8 @@ bool config_read_sections(struct config_sheets *sheets, const struct config_chan
 bool config_read_plain_lines(struct config_sheets *sheets, const struct config_changed_file *file);
 bool config_read_accounts(struct config_sheets *sheets, const struct config_changed_file *file);
 bool config_read_secrets(struct config_sheets *sheets, const struct config_changed_file *file);
+/* The entries of the bin, and the mark of a complete undo. */
+bool config_read_bin(struct config_sheets *sheets, const struct config_changed_file *file);
 bool config_read_firewall(struct config_sheets *sheets, const struct config_changed_file *file);
 
 /* Returns the rule as a line of a file, without its id. */

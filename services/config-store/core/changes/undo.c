@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "atoll/firewall/v1/common.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "core/changes/sheets.h"
@@ -14,6 +15,30 @@ void config_undo_add(struct config_undo *undo, const char *name, const char *val
 {
     ATL_PUSH(undo->arena, &undo->params,
              (struct atl_param){atl_arena_strdup(undo->arena, name), atl_arena_strdup(undo->arena, value)});
+}
+
+void config_undo_add_guard(struct config_undo *undo, const Atoll__Firewall__V1__Guard *guard)
+{
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    if (guard != NULL && atl_message_field(undo->rpc->input, "server-address") != NULL)
+        atl_params_encode(&atl_msg_firewall_v1_Guard, &guard->base, undo->arena, &params, &count);
+    for (size_t i = 0; i < count; i++)
+        config_undo_add(undo, params[i].name, params[i].value);
+}
+
+enum atl_code config_undo_decode(const struct config_undo *undo, ProtobufCMessage **ret_input,
+                                 struct atl_error *err)
+{
+    struct atl_errors errors;
+    errors.count = errors.dropped = 0;
+    if (atl_params_decode(undo->rpc->input, undo->params.items, undo->params.count, undo->arena, ret_input,
+                          &errors) == ATL_OK &&
+        atl_validate(undo->rpc->input, *ret_input, &errors) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: %s: %s",
+                    errors.count > 0 ? errors.items[0].field : "",
+                    errors.count > 0 ? errors.items[0].text : "");
 }
 
 enum atl_code config_undo_fail_for_key(const char *key, struct atl_error *err)
@@ -53,7 +78,7 @@ static enum atl_code check_settings(const Atoll__Changes__V1__Entry *entry, stru
 }
 
 /* Other tasks also change the data on the disks, and the old settings would not fit that. */
-static enum atl_code check_task(const char *task, struct atl_error *err)
+enum atl_code config_undo_check_task(const char *task, struct atl_error *err)
 {
     struct atl_upid upid;
     if (task == NULL || atl_upid_from_text(task, &upid, NULL) != ATL_OK ||
@@ -87,7 +112,7 @@ static size_t count_deleted_disks(const Atoll__Changes__V1__Stored *stored)
     return atl_text_is(via, "config-fs") || atl_text_is(via, "cli") ? 0 : stored->n_lost_volume;
 }
 
-static enum atl_code check_secrets(const Atoll__Changes__V1__Entry *entry, struct atl_error *err)
+enum atl_code config_undo_check_secrets(const Atoll__Changes__V1__Entry *entry, struct atl_error *err)
 {
     for (size_t i = 0; i < entry->n_difference; i++) {
         const Atoll__Changes__V1__Difference *difference = entry->difference[i];
@@ -114,13 +139,13 @@ enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Stored *stored, s
                         ATL_CODED("undo-kind", "a change of this kind cannot be undone"));
     if (count_deleted_disks(stored) > 0)
         return fail_for_disk(stored->lost_volume[0], err);
-    ATL_TRY(check_task(entry->task, err));
+    ATL_TRY(config_undo_check_task(entry->task, err));
     if (entry->truncated || (way == UNDO_RULE && entry->n_difference != 1) ||
         (way == UNDO_PERMISSION && !config_undo_fits_one_grant(entry)))
         return atl_fail(
             err, ATL_E_STATE, NULL,
             ATL_CODED("undo-too-large", "cannot undo the change: it has too many parts for one call"));
-    ATL_TRY(check_secrets(entry, err));
+    ATL_TRY(config_undo_check_secrets(entry, err));
     return way == UNDO_GUEST ? check_settings(entry, err) : ATL_OK;
 }
 
@@ -136,6 +161,18 @@ enum atl_code config_undo_plan(struct config_undo *undo, const struct config_tre
     if (way == UNDO_RULE || way == UNDO_OPTIONS)
         return (way == UNDO_RULE ? config_undo_plan_rule : config_undo_plan_options)(undo, tree, err);
     return (way == UNDO_GUEST ? config_undo_plan_guest : config_undo_plan_object)(undo, tree, err);
+}
+
+enum atl_code config_undo_check_sibling(const struct config_undo *undo,
+                                        const Atoll__Changes__V1__Entry *sibling, struct atl_error *err)
+{
+    if (way_of(undo->stored->entry) != UNDO_PERMISSION || strcmp(sibling->action, "delete") != 0)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    ATL_CODED("undo-part-of-removal",
+                              "cannot undo the change alone: it is a part of the removal of %s; "
+                              "'atoll undo %s' brings all of that back"),
+                    sibling->object, undo->stored->entry->id);
 }
 
 /* Any later setting stands against the undo of a creation or a removal. */

@@ -30,11 +30,24 @@ enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Stored *stored, s
  */
 enum atl_code config_undo_plan(struct config_undo *undo, const struct config_tree *tree,
                                struct atl_error *err);
+/* Checks another entry of the same commit. A permission that went with its pool or user cannot return alone.
+ */
+enum atl_code config_undo_check_sibling(const struct config_undo *undo,
+                                        const Atoll__Changes__V1__Entry *sibling, struct atl_error *err);
 /* Checks a later entry of any object against the plan. Errors: ATL_E_STATE, with the reason. */
 enum atl_code config_undo_check_later(const struct config_undo *undo, const Atoll__Changes__V1__Stored *later,
                                       struct atl_error *err);
 
-/* For the other files undo_*.c. */
+/* Adds the caller's addresses, because the firewall refuses a change that cuts off the caller. guard may be
+ * NULL. */
+void config_undo_add_guard(struct config_undo *undo, const Atoll__Firewall__V1__Guard *guard);
+/* Makes the request. Errors: ATL_E_STATE the method does not take these values. */
+enum atl_code config_undo_decode(const struct config_undo *undo, ProtobufCMessage **ret_input,
+                                 struct atl_error *err);
+
+/* For the other files undo_*.c and plan*.c. */
+enum atl_code config_undo_check_task(const char *task, struct atl_error *err);
+enum atl_code config_undo_check_secrets(const Atoll__Changes__V1__Entry *entry, struct atl_error *err);
 void config_undo_add(struct config_undo *undo, const char *name, const char *value);
 enum atl_code config_undo_plan_guest(struct config_undo *undo, const struct config_tree *tree,
                                      struct atl_error *err);

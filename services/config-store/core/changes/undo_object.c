@@ -108,7 +108,7 @@ enum atl_code config_undo_plan_object(struct config_undo *undo, const struct con
 {
     const Atoll__Changes__V1__Entry *entry = undo->stored->entry;
     const struct config_change_kind kind = config_change_kind_of(entry->object);
-    const struct config_file *file = config_tree_get(tree, kind.home);
+    const struct config_file *file = kind.home != NULL ? config_tree_get(tree, kind.home) : NULL;
     const char *route = route_of_object(undo, kind.routes, file);
     undo->rpc = route != NULL ? reversing_method(entry->action, route, undo->arena) : NULL;
     if (undo->rpc == NULL)
@@ -118,6 +118,11 @@ enum atl_code config_undo_plan_object(struct config_undo *undo, const struct con
     if (id != NULL)
         config_undo_add(undo, atl_arena_strndup(undo->arena, id + 1, strcspn(id + 1, "}")),
                         strchr(entry->object, '/') + 1);
+    const struct atl_field *type = atl_message_field(undo->rpc->input, "type");
+    if (undo->rpc->verb == ATL_PUT && type != NULL && (type->flags & ATL_F_REQUIRED) != 0)
+        config_undo_add(undo, "type", type_of_object(undo, file) ?: "");
+    if (atl_text_begins(route, "/nodes/"))
+        undo->node = strchr(entry->object, '/') + 1;
     if (undo->rpc->verb == ATL_PUT && file != NULL && atl_message_field(undo->rpc->input, "digest") != NULL) {
         char digest[ATL_DIGEST_SIZE];
         atl_digest((const char *)file->bytes, file->size, digest);

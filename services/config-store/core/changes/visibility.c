@@ -92,6 +92,9 @@ static enum atl_code check_readable(struct config_viewer *viewer, const Atoll__C
     char *rest = atl_arena_strdup(&arena, kind.privileges);
     for (size_t i = 0; i < PRIVILEGES_MAX && (names[i] = atl_text_item(&rest, "")) != NULL; i++)
         any |= atl_priv_from_text(names[i]);
+    if (strcmp(kind.name, "bin") == 0 &&
+        atl_text_is(stored->entry->user, viewer->subject->token ?: viewer->subject->user))
+        return ATL_OK;
     const char *account = atl_text_after(object, "user/") ?: atl_text_after(object, "token/");
     if (account != NULL && may_read_account(viewer->subject, account, any, &arena))
         return ATL_OK;

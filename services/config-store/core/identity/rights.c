@@ -71,7 +71,7 @@ enum atl_code config_rights_check_rule(struct atl_subject *caller, const struct 
         return check_closed_storages(caller, rule->path, err);
 
     atl_privs held = atl_subject_granted(caller, rule->path).privs;
-    atl_privs lacking = atl_acl_role_privs(caller->acl, rule->role) & ~held;
+    atl_privs lacking = atl_acl_rule_privs(caller->acl, rule) & ~held;
     if (lacking == 0 || is_admin)
         return ATL_OK;
     return atl_fail(
@@ -143,6 +143,7 @@ enum atl_code config_rights_check_account(struct atl_subject *caller, const char
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct atl_subject account;
     atl_subject_assume(&account, caller->acl, user, &arena);
+    const atl_privs ignored = caller->token != NULL ? atl_priv_destroy() : 0; /* a token sets no password */
     struct paths paths = {.arena = &arena};
     add_paths(&paths, caller->acl);
     size_t seat_count = 0;
@@ -152,7 +153,7 @@ enum atl_code config_rights_check_account(struct atl_subject *caller, const char
     for (size_t i = 0; i < paths.list.count; i++) {
         const char *path = paths.list.items[i];
         atl_privs lacking =
-            atl_subject_granted(&account, path).privs & ~atl_subject_granted(caller, path).privs;
+            atl_subject_granted(&account, path).privs & ~atl_subject_granted(caller, path).privs & ~ignored;
         if (lacking != 0)
             return atl_fail(
                 err, ATL_E_DENIED, NULL,
@@ -294,6 +295,105 @@ enum atl_code config_rights_check_change(struct atl_subject *caller, const struc
     return ATL_OK;
 }
 
+/* --- Data.Destroy, which no token can pass on --- */
+
+static bool grants_destroy(const struct atl_acl *acl, const struct atl_rule *rule)
+{
+    return (atl_acl_rule_privs(acl, rule) & atl_priv_destroy()) != 0;
+}
+
+static enum atl_code refuse_destroy(const char *path, const char *subject, struct atl_error *err)
+{
+    return atl_fail(
+        err, ATL_E_DENIED, NULL,
+        ATL_CODED(
+            "denied-destroy-token",
+            "Permission check failed (%s, Data.Destroy): '%s' has or would get this privilege, so only a "
+            "person can make this change, and no API token"),
+        path, subject);
+}
+
+/* Lists the users and tokens that a rule with the privilege names, also through a group. */
+static struct atl_list list_destroyers(const struct atl_acl *acl, struct atl_arena *arena)
+{
+    struct change all = {.arena = arena};
+    for (size_t i = 0; i < acl->rule_count; i++) {
+        const struct atl_rule *rule = &acl->rules[i];
+        const struct atl_group *group =
+            rule->kind == ATL_SUBJECT_GROUP ? atl_acl_group(acl, rule->subject) : NULL;
+        if (grants_destroy(acl, rule) && group != NULL)
+            (void)add_users(&all, group, NULL);
+        else if (grants_destroy(acl, rule))
+            atl_list_append(&all.subjects, rule->subject, arena);
+    }
+    atl_list_sort(&all.subjects);
+    return all.subjects;
+}
+
+static enum atl_code check_no_gain(const struct change *change, const char *id, const struct atl_list *paths,
+                                   struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {};
+    struct atl_subject before;
+    struct atl_subject after;
+    atl_subject_assume(&before, change->before, id, &arena);
+    atl_subject_assume(&after, change->after, id, &arena);
+    for (size_t i = 0; i < paths->count; i++)
+        if (atl_subject_may(&after, paths->items[i], atl_priv_destroy(), 0) &&
+            !atl_subject_may(&before, paths->items[i], atl_priv_destroy(), 0))
+            return refuse_destroy(paths->items[i], id, err);
+    return ATL_OK;
+}
+
+enum atl_code config_rights_check_change_by_token(const struct atl_acl *before, const struct atl_acl *after,
+                                                  struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {};
+    struct change change = {.before = before, .after = after, .arena = &arena};
+    for (size_t i = 0; i < after->rule_count; i++) {
+        const struct atl_rule *rule = &after->rules[i];
+        const struct atl_rule *old = before->rule_count > 0 ? bsearch(rule, before->rules, before->rule_count,
+                                                                      sizeof *rule, compare_rules)
+                                                            : NULL;
+        if (grants_destroy(after, rule) &&
+            (old == NULL || !grants_destroy(before, old) || old->propagate < rule->propagate))
+            return refuse_destroy(rule->path, rule->subject, err);
+    }
+
+    add_difference(&change, before, after);
+    add_difference(&change, after, before);
+    if (change.roots.count == 0)
+        return ATL_OK;
+    atl_list_sort(&change.roots);
+    atl_list_sort(&change.subjects);
+    const struct atl_list destroyers = list_destroyers(after, &arena);
+    struct paths paths = {.roots = &change.roots, .arena = &arena};
+    add_paths(&paths, before);
+    add_paths(&paths, after);
+    atl_list_sort(&paths.list);
+    for (size_t i = 0; i < destroyers.count; i++)
+        if (atl_list_has(&change.subjects, destroyers.items[i]))
+            ATL_TRY(check_no_gain(&change, destroyers.items[i], &paths.list, err));
+    return ATL_OK;
+}
+
+enum atl_code config_rights_check_login_by_token(const struct atl_acl *acl, const char *login,
+                                                 struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {};
+    const bool is_realm = strchr(login, '@') == NULL;
+    const struct atl_list destroyers = list_destroyers(acl, &arena);
+    for (size_t i = 0; i < destroyers.count; i++)
+        if (is_realm ? atl_text_is(strrchr(destroyers.items[i], '@'), atl_arena_format(&arena, "@%s", login))
+                     : strcmp(destroyers.items[i], login) == 0)
+            return refuse_destroy("/access", destroyers.items[i], err);
+    for (size_t i = 0; is_realm && i < acl->rule_count; i++) /* the realm decides who is in its groups */
+        if (acl->rules[i].kind == ATL_SUBJECT_GROUP && grants_destroy(acl, &acl->rules[i]) &&
+            atl_text_ends(acl->rules[i].subject, atl_arena_format(&arena, "-%s", login)))
+            return refuse_destroy("/access", acl->rules[i].subject, err);
+    return ATL_OK;
+}
+
 enum atl_code config_rights_check_member(struct atl_subject *caller, const char *pool, const char *member,
                                          struct atl_error *err)
 {
@@ -301,6 +401,8 @@ enum atl_code config_rights_check_member(struct atl_subject *caller, const char 
     atl_privs relevant = atl_acl_role_privs(caller->acl, role) | modify_privilege();
     atl_privs held = atl_subject_granted(caller, member).privs;
     atl_privs gained = atl_subject_granted(caller, pool).privs & relevant & ~held;
+    if (caller->token != NULL && (atl_subject_granted(caller, pool).privs & ~held & atl_priv_destroy()) != 0)
+        return refuse_destroy(member, caller->token, err);
     if (gained == 0 || (held & modify_privilege()) != 0)
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL,

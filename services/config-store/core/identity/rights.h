@@ -36,6 +36,17 @@ enum atl_code config_rights_check_account(struct atl_subject *caller, const char
 enum atl_code config_rights_check_change(struct atl_subject *caller, const struct atl_acl *after,
                                          struct atl_error *err);
 
+/* Checks that a change by an API token gives nobody Data.Destroy. Both acls are indexed. Errors:
+ * ATL_E_DENIED. */
+enum atl_code config_rights_check_change_by_token(const struct atl_acl *before, const struct atl_acl *after,
+                                                  struct atl_error *err);
+/*
+ * Checks that an API token may decide who can log in: with a new secret of the token `login`, or with new
+ * settings of the realm `login`. It may not if such a login has Data.Destroy. Errors: ATL_E_DENIED.
+ */
+enum atl_code config_rights_check_login_by_token(const struct atl_acl *acl, const char *login,
+                                                 struct atl_error *err);
+
 /* Checks that the caller gains nothing on a guest or storage by adding it to a pool. Both are given as paths.
  * Errors: ATL_E_DENIED. */
 enum atl_code config_rights_check_member(struct atl_subject *caller, const char *pool, const char *member,

@@ -5,6 +5,9 @@
 #include "core/tree/tree.h"
 #include "pure/base/arena.h"
 
+/* An undo writes this file when it has taken an action back. Its text is the undo's tag. */
+#define CONFIG_UNDONE_PATH ".state/undone"
+
 /* Each text may be NULL. */
 struct config_author {
     int64_t time; /* wall clock, seconds; 0: unknown */
@@ -12,6 +15,7 @@ struct config_author {
     const char *service;
     const char *user; /* or a token: "ann@pve!ci" */
     const char *task;
+    const char *action; /* a tag (pure/base/action.h) */
 };
 
 /* Returns false if the transaction changes only what machines write. Such a transaction needs no note. */

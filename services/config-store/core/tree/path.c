@@ -118,7 +118,7 @@ struct rights {
  * and thus no access.
  */
 static const struct rights table[] = {
-    {"backup-agent", {""}, {"priv/"}, {".state/replica/", ".state/backup/"}},
+    {"backup-agent", {""}, {"priv/"}, {".state/replica/", ".state/backup/", "bin/"}},
     {"cli", {""}, {NULL}, {""}},
     {"compute-agent",
      {"", "priv/acme/", "priv/notifications.cfg", "priv/pve-root-ca.key"},
