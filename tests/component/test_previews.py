@@ -40,6 +40,8 @@ def thing_of(item: Row) -> Thing | None:
         return "volume", item["volid"]
     if code in LISTS or code == "store-snapshot":
         return code, item["name"]
+    if code == "removed-again":
+        return tuple(item["name"].split("/"))
     if code in ("replica", "replica-stays"):
         return "replication", item["vmid"]
     if code == "snapshot":
@@ -288,7 +290,12 @@ class Generated(PreviewCase):
         finish_task(self.rest, self.rest.post("/cluster/recovery/dr/move"))
         return {"plan": "dr", "force" if method == "delete" else "delete-snapshots": 1}
 
-    def check_method(self, name: str) -> None:
+    def case_undoactions(self, _: str) -> Row:
+        self.rest.post("/access/groups", groupid="passing")
+        return {}
+
+    def prepare_call(self, name: str) -> tuple[str, str, Row]:
+        """Returns the verb, the path and the other parameters."""
         area, _, method = name.lower().split(".")
         shared = {"fleet": self.case_fleet, "recovery": self.case_plan, "kubernetes": lambda _: self.case_kubernetes()}
         own = f"case_{area}_{method}" if hasattr(self, f"case_{area}_{method}") else f"case_{method}"
@@ -298,7 +305,11 @@ class Generated(PreviewCase):
         path = pattern.format(node=self.env.name, **params)
         params = {key: value for key, value in params.items() if f"{{{key}}}" not in pattern}
         wait_for_api("the end of all tasks", 60, lambda: not self.rest.get(self.env.path("tasks"), source="active"))
+        return verb, path, params
 
+    def check_method(self, name: str) -> None:
+        area, _, method = name.lower().split(".")
+        verb, path, params = self.prepare_call(name)
         before = self.traces()
         preview = self.rest.call(verb, path, {**params, "preview": 1})
         self.assertEqual(self.traces(), before)
@@ -306,7 +317,7 @@ class Generated(PreviewCase):
 
         if method == "empty":
             before[0] |= {("volume", volid) for entry in before[2] for volid in entry["volume"]}
-        if str(answer := self.rest.call(verb, path, {**params, "preview": 0})).startswith("UPID:"):
+        if str(answer := self.rest.call(verb, path, {**params, "preview-digest": preview["digest"]})).startswith("UPID:"):
             finish_task(self.rest, answer)
         elif method == "agentshutdown":
             wait_for_api("the shutdown", 120, lambda: self.status("qemu", ID)["status"] == "stopped")
@@ -326,7 +337,8 @@ class Generated(PreviewCase):
                   if "cloudinit" not in volid and ("bin-entry", entry["entry"]) not in before[0]}
         if area == "recovery":  # the bin may also get the copies that a plan overwrites, which the preview does not promise
             in_bin = {volid for volid in in_bin if ("volume", volid) in gone - replaced}
-        self.assertEqual({item["volid"] for item in items if item.get("source") == "bin" and "volid" in item}, in_bin)
+        self.assertEqual({item.get("volid", item.get("name")) for item in items if item.get("source") == "bin"
+                          and ("volid" in item or item["code"] == "store-snapshot")}, in_bin)
         self.assertTrue(items)
 
 
@@ -363,7 +375,7 @@ class Answers(PreviewCase):
     def test_a_refused_deletion_stops_nothing(self) -> None:
         def check(code: str, **params: Any) -> None:
             preview = self.preview("DELETE", f"qemu/{ID}", **params)
-            self.assertEqual([[item["code"] for item in part] for part in preview.values()], [[code], [], [], []])
+            self.assertEqual([[item["code"] for item in part] for part in list(preview.values())[:4]], [[code], [], [], []])
             with self.assertRaises((ApiError, TaskError)) as caught:
                 self.rest.wait(self.rest.delete(self.env.path("qemu", ID), **params))
             self.assertIn(preview["refusals"][0]["text"], str(caught.exception))

@@ -1,4 +1,5 @@
 """The operations in a guest's life. Each returns the model after it, or None if it does not apply now."""
+import contextlib
 import dataclasses
 import random
 import re
@@ -7,6 +8,7 @@ from typing import Any
 
 from model import BLOCKS, Life, Moments, Snapshot, after_write, choose_write, without
 from storages import STORAGES
+from support.rest import ApiError
 from support.wait import wait_for_api
 from world import LIMIT_S, Refused, VmWorld, World
 
@@ -26,6 +28,7 @@ class Step:
         self.world, self.life, self.chance = world, life, random.Random(seed)
         self.is_vm = world.kind == "qemu"
         self.expected: Life | None = None
+        self.point: str | None = None  # the crash point that is armed
 
     def do(self, expected: Life, verb: str, tail: str, /, **params: Any) -> Life:
         self.expected = expected
@@ -243,6 +246,77 @@ class Step:
             raise kills[0]
         return self.life
 
+    # --- an action and its undo ---
+
+    def describe(self) -> list[Any]:
+        """Returns the settings, the snapshots, HA and the jobs. A VM gets a new vmgenid whenever its disks go back in time."""
+        rest = self.world.rest(self.life)
+        rows = [self.world.settings(self.life), *rest.get(self.world.path(self.life, "snapshot")),
+                *rest.get("/cluster/ha/resources"), *rest.get("/cluster/backup")]
+        return [{key: value for key, value in row.items() if key not in ("digest", "vmgenid")} for row in rows]
+
+    def try_undo(self) -> Refused | None:
+        """Returns the kill, if one has interrupted the undo. Then the repair has ended too."""
+        life, rest, node = self.life, self.world.rest(self.life), f"/nodes/{self.world.name(self.life.node)}"
+        try:
+            self.world.finish(life, wait_for_api("the bin to settle", LIMIT_S, lambda: rest.post("/cluster/undo"), 0.2))
+            return None
+        except Refused as refusal:
+            if "interrupted" not in str(refusal).splitlines()[0]:
+                raise
+            wait_for_api("the repair", LIMIT_S, lambda: not rest.get(f"{node}/tasks", source="active") and not any(
+                "lock" in row for row in rest.get(f"{node}/{self.world.kind}")), 0.1)
+            return refusal
+
+    def act_and_undo(self, verb: str, path: str, /, **params: Any) -> Life | None:
+        """The kill hits the undo, which is then repeated. The step reports the kill at its end."""
+        if self.life.state == "hibernated" or self.has_job():
+            return None
+        self.world.arm(self.life, None)
+        self.life = life = self.stop() or self.life
+        self.expected = None
+        rest, sid = self.world.rest(life), f"{'vm' if self.is_vm else 'ct'}:{life.vmid}"
+        rest.post("/cluster/ha/resources", sid=sid, state="ignored", **{"local-disks": 1})
+        rest.post("/cluster/backup", id="life", vmid=life.vmid, schedule=NEVER, storage="archives")
+        try:
+            before = self.describe()
+            self.world.finish(life, self.world.begin(life, verb, path, **params))
+            self.world.arm(life, self.point)
+            kill = self.try_undo()
+            while kill and self.try_undo():
+                pass
+            assert self.describe() == before, f"the undo has left {self.describe()} in place of {before}"
+        finally:
+            for own in (f"/cluster/ha/resources/{sid}", "/cluster/backup/life"):
+                with contextlib.suppress(ApiError):
+                    rest.delete(own)
+        self.world.returns += 1
+        if kill:
+            raise kill
+        return life
+
+    def undo_deletion(self) -> Life | None:
+        return self.act_and_undo("delete", self.world.path(self.life), purge=1)
+
+    def undo_rollback(self) -> Life | None:
+        names = [name for name, saved in self.life.snapshots.items() if not saved.has_memory]
+        if not names:
+            return None
+        return self.act_and_undo("post", self.world.path(self.life, f"snapshot/{self.chance.choice(sorted(names))}/rollback"))
+
+    def undo_restore(self) -> Life | None:
+        life = self.life
+        if life.backup is None:
+            return None
+        source = {"archive": life.backup[0]} if self.is_vm else {"ostemplate": life.backup[0], "restore": 1}
+        return self.act_and_undo("post", f"/nodes/{self.world.name(life.node)}/{self.world.kind}", vmid=life.vmid,
+                                 storage="one", force=1, **source)
+
+    def undo_unlink(self) -> Life | None:
+        if not self.is_vm or self.life.snapshots:
+            return None
+        return self.act_and_undo("put", self.world.path(self.life, "unlink"), idlist=max(self.life.disks), force=1)
+
     # --- other nodes ---
 
     def migrate(self) -> Life | None:
@@ -325,6 +399,11 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
     "replicate": (Step.replicate, 1, ""), "fail over": (Step.fail_over, 1, ""),
     "delete and return": (Step.delete_and_return, 3, "bin-recorded bin-volume-in bin-id-freed bin-id-reserved "
                                                      "bin-belongings-back bin-volume-out bin-guest-back"),
+    "undo deletion": (Step.undo_deletion, 1, "bin-id-reserved bin-belongings-back bin-volume-out bin-guest-back"),
+    "undo rollback": (Step.undo_rollback, 2, "vm-keepstate-copied vm-return-locked vm-return-disk vm-return-written "
+                                             "ct-keepstate-recorded ct-return-locked ct-return-disk ct-return-written"),
+    "undo restore": (Step.undo_restore, 2, "bin-volume-out bin-swap-recorded bin-swapped bin-volume-in"),
+    "undo unlink": (Step.undo_unlink, 1, "bin-id-reserved bin-volume-out"),
 }
 # Limits that the manual states. Any other refusal is a failure.
 REFUSALS = re.compile("|".join((

@@ -36,6 +36,7 @@ ROWS: dict[str, Case | str] = {
     "compute_snapshot_operation": Case("snapshot", WRITTEN, "snapshot"),
     "compute_delete_snapshot_operation": Case("delsnapshot", WITH_SNAPSHOT, "delete snapshot"),
     "compute_rollback_operation": ROLLBACK,
+    "compute_return_operation": Case("return", WITH_SNAPSHOT, "undo rollback"),
     "compute_keep_state_operation": ROLLBACK._replace(name="keepstate"),
     "compute_template_operation": Case("template", WRITTEN + ", stop", "template", ""),
     "compute_move_operation": Case("move", WRITTEN, "move"),

@@ -45,7 +45,9 @@ def plan(seed: int) -> list[Planned]:
     steps = [Planned(name, chance.randrange(1 << 30), chance.choices(("", "kill", "power cut"), (14, 5, 1))[0])
              for name in names]
     # Whatever the seed, a guest with data and a snapshot passes through the bin, and is killed on its way.
-    ending = (("start", ""), ("write", ""), ("snapshot", ""), ("write", ""), ("delete and return", "kill"), ("rollback", ""))
+    # So is the undo of each of its actions.
+    ending = (("start", ""), ("back up", ""), ("write", ""), ("snapshot", ""), ("write", ""), ("delete and return", "kill"),
+              ("undo rollback", "kill"), ("undo restore", "kill"), ("undo deletion", "kill"), ("rollback", ""))
     return steps + [Planned(name, chance.randrange(1 << 30), fault) for name, fault in ending]
 
 
@@ -65,6 +67,7 @@ def outcomes(step: Step, planned: Planned) -> list[Life]:
     def was_reached() -> bool:
         return point is not None and not step.world.is_armed(step.life)
 
+    step.point = point
     step.world.arm(step.life, point)
     try:
         life = operation(step) or step.life

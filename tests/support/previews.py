@@ -28,7 +28,7 @@ def call_after_preview(env: NodeEnv, verb: str, path: str, params: dict[str, Any
         raise
 
     after = things()
-    items = [item for part in preview.values() for item in part]
+    items = [item for part in ("lost", "recoverable", "changes") for item in preview[part]]
     named = {code: {item["name"] for item in items if item["code"] == code} for code in after}
     removed = {code: names - after[code] for code, names in before[0].items()}
     assert not refusal and named == removed, f"the call removed {removed}: {preview}"
