@@ -6,7 +6,7 @@ atl_core(atl_pure
   base/number.c base/reason.c base/revision.c base/throttle.c base/upid.c
   formats/calendar.c formats/format.c formats/format_net.c formats/ip.c formats/json_read.c formats/json_strict.c formats/letters.c
   formats/lines.c formats/lines_decode.c formats/pattern.c formats/resolver.c formats/ssh_keys.c formats/stored_format.c
-  formats/url.c formats/utf8.c formats/warnings.c formats/xml.c
+  formats/pattern_words.c formats/url.c formats/utf8.c formats/warnings.c formats/xml.c
   codec/audit.c codec/codec_encode.c codec/codec_fields.c codec/codec_guest.c codec/codec_json.c codec/codec_lenient.c
   codec/codec_message.c codec/codec_params.c codec/codec_parse.c codec/codec_property.c codec/codec_rows.c
   codec/codec_sections.c codec/codec_setting.c codec/codec_text.c codec/codec_validate.c codec/contract.c
@@ -20,8 +20,8 @@ atl_core(atl_pure
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 atl_core(atl_identity access/roles.c access/acl.c access/acl_text.c access/acl_check.c access/assertion.c access/ticket.c
   access/logouts.c formats/base64.c formats/digest.c access/retired.c config/collection.c config/collection_change.c
-  guest/former_guest.c access/isolate.c access/leader.c access/seats.c access/site_proof.c LIBS atl_pure atl_proto
-  PkgConfig::CRYPTO)
+  guest/former_guest.c access/isolate.c access/leader.c access/only_choice.c access/seats.c access/site_proof.c
+  LIBS atl_pure atl_proto PkgConfig::CRYPTO)
 
 atl_core(atl_ties guest/ties.c LIBS atl_identity atl_pure atl_proto)
 

@@ -124,10 +124,10 @@ static void type_errors_quote_the_value(void **state)
     assert_int_equal(decode_and_validate(f, &atl_msg_test_v1_Config,
                                          "cores=abc&memory=1.5&cpulimit=1e&onboot=2&balloon=-1"),
                      ATL_E_INVALID);
-    assert_string_equal(error_of(f, "cores"), "type check ('integer') failed - got 'abc'");
-    assert_string_equal(error_of(f, "memory"), "type check ('integer') failed - got '1.5'");
-    assert_string_equal(error_of(f, "cpulimit"), "type check ('number') failed - got '1e'");
-    assert_string_equal(error_of(f, "onboot"), "type check ('boolean') failed - got '2'");
+    assert_string_equal(error_of(f, "cores"), "must be a whole number - got 'abc'");
+    assert_string_equal(error_of(f, "memory"), "must be a whole number - got '1.5'");
+    assert_string_equal(error_of(f, "cpulimit"), "must be a number - got '1e'");
+    assert_string_equal(error_of(f, "onboot"), "must be 0 or 1 - got '2'");
     assert_string_equal(error_of(f, "balloon"), "value must have a minimum value of 0 - got '-1'");
     assert_int_equal(f->errors.count, 5);
 }
@@ -139,7 +139,7 @@ static void all_faults_are_reported_at_once(void **state)
         decode_and_validate(f, &atl_msg_test_v1_CreateRequest,
                             "cores=abc&memory=8&bogus=1&net0=model%3Dfoo&name=a_b&cores=2&net99=virtio"),
         ATL_E_INVALID);
-    assert_string_equal(error_of(f, "cores"), "type check ('integer') failed - got 'abc'");
+    assert_string_equal(error_of(f, "cores"), "must be a whole number - got 'abc'");
     assert_string_equal(error_of(f, "memory"), "must be between 16 and 4178944, got 8");
     assert_string_equal(
         error_of(f, "bogus"),
@@ -380,7 +380,7 @@ static void faults_in_property_strings_name_parameter_and_key(void **state)
     struct fixture *f = *state;
     static const char *const cases[][3] = {
         {"net0", "virtio,tag=9999", "invalid format - tag: must be between 1 and 4094, got 9999"},
-        {"net0", "virtio,tag=x", "invalid format - tag: type check ('integer') failed - got 'x'"},
+        {"net0", "virtio,tag=x", "invalid format - tag: must be a whole number - got 'x'"},
         {"net0", "virtio,model=e1000", "invalid format - model: duplicate parameter"},
         {"net0", "virtio,e1000=BC:24:11:00:00:01", "invalid format - model: duplicate parameter"},
         {"net0", "virtio,foo=1",
@@ -395,8 +395,7 @@ static void faults_in_property_strings_name_parameter_and_key(void **state)
          "32G, got '32X'"},
         {"ipconfig0", "gw=10.0.0.1", "invalid format - ip: missing property - 'gw' requires this property"},
         {"features", "1", "invalid format - value without key, but schema does not define a default key"},
-        {"boot", "xyz",
-         "invalid format - legacy: value does not match the regex pattern '[acdn]{1,4}', got 'xyz'"},
+        {"boot", "xyz", "invalid format - legacy: may contain only (a c d n), got 'xyz'"},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const struct atl_param param = {.name = cases[i][0], .value = cases[i][1]};
@@ -468,8 +467,9 @@ static void limit_errors_name_the_expected_and_the_actual_value(void **state)
     assert_string_equal(error_of(f, "cipassword"), "value must be at least 5 characters long, got 3");
     assert_string_equal(error_of(f, "ostype"),
                         "value 'dos' does not have a value in the enumeration 'l26, win11, other'");
-    assert_string_equal(error_of(f, "serial0"),
-                        "value does not match the regex pattern '(/dev/[^,]+|socket)', got 'x'");
+    assert_string_equal(
+        error_of(f, "serial0"),
+        "invalid format - value does not look like a path below /dev, or the word socket, got 'x'");
     assert_string_equal(error_of(f, "scsi0"),
                         "invalid format - iops: value must have a minimum value of 1, got 0");
     assert_string_equal(error_of(f, "scsi1"),

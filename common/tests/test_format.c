@@ -5,12 +5,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "atoll/access/v1/access.atl.h"
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "pure/base/arena.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
+#include "pure/codec/codec.h"
 #include "pure/codec/contract.h"
 #include "pure/formats/format.h"
 #include "pure/formats/pattern.h"
+#include "pure/formats/pattern_words.h"
 #include "pure/formats/utf8.h"
 
 struct sample {
@@ -395,6 +400,48 @@ static void utf8_is_checked_strictly(void **)
     assert_int_equal(atl_utf8_length("a\xc3\xa4\xff", 4), 3);
 }
 
+/* Returns the value of the last parameter as the codec has read it, or its error. */
+static const char *outcome_of(const struct atl_message *table, const struct atl_param *params, size_t count,
+                              struct atl_arena *arena)
+{
+    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
+    ProtobufCMessage *message = NULL;
+    if (atl_params_decode(table, params, count, arena, &message, errors) != ATL_OK ||
+        atl_validate(table, message, errors) != ATL_OK)
+        return errors->items[0].text;
+    return atl_message_text(table, message, params[count - 1].name, arena);
+}
+
+static void memory_takes_a_unit(void **)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_param given[] = {{"memory", "2G"}, {"memory", "lots"}, {"cores", "2G"}};
+    assert_string_equal(outcome_of(&atl_msg_qemu_v1_Config, &given[0], 1, &arena), "2048");
+    assert_string_equal(outcome_of(&atl_msg_lxc_v1_Config, &given[0], 1, &arena), "2048");
+    assert_string_equal(outcome_of(&atl_msg_lxc_v1_Config, &given[1], 1, &arena),
+                        "must be a whole number of MiB, or a size such as 2G - got 'lots'");
+    assert_string_equal(outcome_of(&atl_msg_lxc_v1_Config, &given[2], 1, &arena),
+                        "must be a whole number - got '2G'");
+}
+
+static void a_pattern_is_told_in_words(void **)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_param token[] = {{"userid", "ann@pve"}, {"tokenid", "1x"}};
+    assert_string_equal(
+        outcome_of(&atl_msg_access_v1_CreateTokenRequest, token, ATL_COUNT(token), &arena),
+        "must begin with one of (A-Z a-z), and then contain only (A-Z a-z 0-9 . - _), got '1x'");
+
+    struct atl_pattern_letters letters;
+    assert_true(atl_pattern_read_letters("[a-z](?:[\\w-]{0,6}[a-z\\d])?", &letters));
+    assert_true(letters.count == 3 && letters.min_length == 1 && letters.max_length == 8);
+    assert_string_equal(letters.lists[1], "A-Z a-z 0-9 _ -");
+    static const char *const others[] = {
+        "[^,]+", "[a-z]+:[a-z]+", "(?:[a-z][0-9])+", "[a-z]*[0-9]", "[!-~]+", "[a-z", ""};
+    for (size_t i = 0; i < ATL_COUNT(others); i++)
+        assert_false(atl_pattern_read_letters(others[i], &letters));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -407,6 +454,8 @@ int main(void)
         cmocka_unit_test(long_numbers_have_the_digits_of_printf),
         cmocka_unit_test(sizes_have_units),
         cmocka_unit_test(utf8_is_checked_strictly),
+        cmocka_unit_test(memory_takes_a_unit),
+        cmocka_unit_test(a_pattern_is_told_in_words),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

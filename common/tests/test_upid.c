@@ -144,7 +144,7 @@ static void texts_without_a_code_have_phrases(void **)
         atl_reason_has_phrase("invalid format - name: property is missing", ATL_PHRASE_NAME_IS_MISSING));
     assert_true(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_NAMES_STORAGE));
     assert_false(atl_reason_has_phrase("cannot reach storage 'a'", ATL_PHRASE_NAMES_STORAGE));
-    assert_false(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_WRONG_TYPE));
+    assert_false(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_NAME_IS_MISSING));
 }
 
 int main(void)

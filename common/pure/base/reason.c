@@ -36,7 +36,6 @@ static const struct {
     enum atl_phrase phrase;
     bool is_start;
 } phrases[] = {
-    {"type check", ATL_PHRASE_WRONG_TYPE, false},
     {"name: property is missing", ATL_PHRASE_NAME_IS_MISSING, false},
     {"storage '", ATL_PHRASE_NAMES_STORAGE, true},
     {"successfully imported ", ATL_PHRASE_VOLUME_IMPORTED, true},

@@ -15,8 +15,7 @@ const char *atl_reason_to_text(enum atl_reason reason);
 
 /* Some released texts travel without a code, so they have no reason. Clients match them, so they stay. */
 enum atl_phrase {
-    ATL_PHRASE_WRONG_TYPE,      /* the error of a parameter */
-    ATL_PHRASE_NAME_IS_MISSING, /* the same, for a string of properties */
+    ATL_PHRASE_NAME_IS_MISSING, /* the error of a string of properties */
     ATL_PHRASE_NAMES_STORAGE,   /* the reason why a storage is unusable begins with its id */
     ATL_PHRASE_VOLUME_IMPORTED, /* the line of a task's log that has the new volume's id */
 };

@@ -298,7 +298,7 @@ double atl_codec_as_double(const ProtobufCFieldDescriptor *fd, const void *value
     return *(const double *)value;
 }
 
-static const char *const not_integer = "type check ('integer') failed";
+static const char *const not_integer = "must be a whole number";
 
 static const char *int_from_text(const ProtobufCFieldDescriptor *fd, const char *text, void *ret_value)
 {
@@ -333,7 +333,7 @@ static const char *double_from_text(const ProtobufCFieldDescriptor *fd, const ch
 {
     double value = 0;
     if (!atl_double_from_text(text, &value))
-        return "type check ('number') failed";
+        return "must be a number";
     if (fd->type == PROTOBUF_C_TYPE_FLOAT)
         *(float *)ret_value = (float)value;
     else
@@ -355,13 +355,13 @@ static const char *bytes_from_text(const char *text, struct atl_arena *arena, Pr
 {
     size_t length = strlen(text);
     if (length % 2 != 0)
-        return "type check ('hexadecimal bytes') failed";
+        return "must be pairs of hexadecimal digits";
     unsigned char *bytes = atl_arena_alloc(arena, length / 2 + 1);
     for (size_t i = 0; i < length; i += 2) {
         int high = hex_digit(text[i]);
         int low = hex_digit(text[i + 1]);
         if (high < 0 || low < 0)
-            return "type check ('hexadecimal bytes') failed";
+            return "must be pairs of hexadecimal digits";
         bytes[i / 2] = (unsigned char)(high * 16 + low);
     }
     *ret_value = (ProtobufCBinaryData){.len = length / 2, .data = bytes};
@@ -375,7 +375,7 @@ const char *atl_codec_value_from_text(const ProtobufCFieldDescriptor *fd, const 
     switch (fd->type) {
     case PROTOBUF_C_TYPE_BOOL:
         if (!atl_bool_from_text(text, &truth))
-            return "type check ('boolean') failed";
+            return "must be 0 or 1";
         *(protobuf_c_boolean *)ret_value = truth;
         return NULL;
     case PROTOBUF_C_TYPE_INT32:

@@ -173,7 +173,7 @@ bool atl_codec_in_set(const struct atl_field *field, const char *value);
 
 /*
  * Parses one value, which must not be a message, into the memory from atl_codec_add(). Returns NULL on
- * success, or the fault ("type check ('integer') failed"), to which the caller appends "got ...".
+ * success, or the fault ("must be a whole number"), to which the caller appends "got ...".
  */
 const char *atl_codec_value_from_text(const ProtobufCFieldDescriptor *fd, const char *text,
                                       struct atl_arena *arena, void *ret_value);

@@ -67,10 +67,16 @@ static void parse_value(struct atl_codec_reader *reader, ProtobufCMessage *messa
         char *text;
         ProtobufCBinaryData bytes;
     } value;
+    const bool is_mebibytes = (field->flags & ATL_F_MEBIBYTES) != 0;
+    uint64_t count = 0;
     if (reader->lenient)
         text = atl_codec_lenient_value(field, text, reader->arena);
+    else if (is_mebibytes && atl_text_size(text, 1 << 20, &count))
+        text = atl_arena_format(reader->arena, "%" PRIu64, count);
     const char *wrong = atl_codec_value_from_text(fd, text, reader->arena, &value);
     if (wrong != NULL) {
+        if (is_mebibytes && text[strspn(text, "-0123456789")] != '\0')
+            wrong = "must be a whole number of MiB, or a size such as 2G";
         atl_codec_fault(&reader->faults, name, ATL_CODED("wrong-type", "%s - got %s"), wrong,
                         atl_codec_quoted(field, text).text);
         return;

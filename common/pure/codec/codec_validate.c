@@ -6,6 +6,7 @@
 #include "pure/codec/codec_fields.h"
 #include "pure/formats/format.h"
 #include "pure/formats/pattern.h"
+#include "pure/formats/pattern_words.h"
 #include "pure/formats/utf8.h"
 
 struct checker {
@@ -45,19 +46,54 @@ static void check_range(const struct checker *checker, const struct atl_field *f
                         ATL_CODED("maximum", "value must have a maximum value of %s, got %s"), max, got);
 }
 
-/* A long pattern does not fit into the message, and a part of it helps nobody. */
+static void report_letters(const struct checker *checker, const struct atl_pattern_letters *letters,
+                           const char *name, size_t length, const char *got)
+{
+    if (length < letters->min_length)
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("too-short", "value must be at least %u characters long, got %zu"),
+                        (unsigned int)letters->min_length, length);
+    else if (length > letters->max_length)
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("too-long", "value may only be %u characters long, got %zu"),
+                        (unsigned int)letters->max_length, length);
+    else if (letters->count == 1)
+        atl_codec_fault(checker->faults, name, ATL_CODED("letters", "may contain only (%s), got %s"),
+                        letters->lists[0], got);
+    else if (letters->count == 2)
+        atl_codec_fault(
+            checker->faults, name,
+            ATL_CODED("letters-first", "must begin with one of (%s), and then contain only (%s), got %s"),
+            letters->lists[0], letters->lists[1], got);
+    else
+        atl_codec_fault(
+            checker->faults, name,
+            ATL_CODED(
+                "letters-ends",
+                "must begin with one of (%s), then contain only (%s), and end with one of (%s), got %s"),
+            letters->lists[0], letters->lists[1], letters->lists[2], got);
+}
+
+/* Few users can read a pattern. If it has no words, the help of the parameter describes the value. */
 static void report_mismatch(const struct checker *checker, const struct atl_field *field, const char *name,
                             const char *value)
 {
-    constexpr int SHOWN_PATTERN_MAX = 80;
-    if (strlen(field->pattern) > SHOWN_PATTERN_MAX && field->summary != NULL)
+    auto got = atl_codec_quoted(field, value);
+    const char *phrase = atl_pattern_phrase(field->pattern);
+    struct atl_pattern_letters letters;
+    if (phrase != NULL)
         atl_codec_fault(checker->faults, name,
-                        ATL_CODED("pattern-summary", "value does not match the regex pattern, got %s. %s"),
-                        atl_codec_quoted(field, value).text, field->summary);
+                        ATL_CODED("format", "invalid format - value does not look like %s, got %s"), phrase,
+                        got.text);
+    else if (atl_pattern_read_letters(field->pattern, &letters))
+        report_letters(checker, &letters, name, atl_utf8_length(value, strlen(value)), got.text);
+    else if (field->summary != NULL)
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("pattern-summary", "value does not have the required form, got %s. %s"),
+                        got.text, field->summary);
     else
         atl_codec_fault(checker->faults, name,
-                        ATL_CODED("pattern", "value does not match the regex pattern '%.80s', got %s"),
-                        field->pattern, atl_codec_quoted(field, value).text);
+                        ATL_CODED("no-match", "value does not have the required form, got %s"), got.text);
 }
 
 static void report_not_in_set(const struct checker *checker, const struct atl_field *field, const char *name,

@@ -5,13 +5,14 @@
 
 #include "pure/base/reason.h"
 
+/* The node repairs an interrupted operation by itself, and needs the lock until then. */
+#define WAIT_FOR_LOCK                                                                                        \
+    "wait for its task (atoll task list) or its repair (atoll cluster check); only if it has neither: "
+
 static const char *const hints[ATL_REASONS] = {
-    [ATL_REASON_VM_IS_LOCKED] =
-        "wait for its task (atoll task list), or remove a stale lock: atoll vm unlock VMID",
-    [ATL_REASON_CT_IS_LOCKED] =
-        "wait for its task (atoll task list), or remove a stale lock: atoll ct unlock VMID",
-    [ATL_REASON_GUEST_MIGRATES] =
-        "wait for its task (atoll task list), or remove a stale lock: atoll vm|ct unlock VMID",
+    [ATL_REASON_VM_IS_LOCKED] = WAIT_FOR_LOCK "atoll vm unlock VMID",
+    [ATL_REASON_CT_IS_LOCKED] = WAIT_FOR_LOCK "atoll ct unlock VMID",
+    [ATL_REASON_GUEST_MIGRATES] = WAIT_FOR_LOCK "atoll vm|ct unlock VMID",
     [ATL_REASON_GUEST_IS_IMPORTED] = "to remove the imported guests instead, run: atoll import cancel",
     [ATL_REASON_GUEST_IS_STANDBY] =
         "the guest belongs to another site; bring it back with its plan: atoll recovery return|move PLAN",
@@ -33,7 +34,6 @@ static const struct parameter_hint {
     enum atl_phrase phrase;
     const char *text;
 } parameter_hints[] = {
-    {"memory", ATL_PHRASE_WRONG_TYPE, "--memory is a number of MiB: write 2048 for 2 GiB"},
     {"net", ATL_PHRASE_NAME_IS_MISSING,
      "a container's interface needs a name, as in --net0 name=eth0,bridge=vmbr0"},
 };
