@@ -344,6 +344,23 @@ class Access(unittest.TestCase):
         self.assertEqual(self.client().get("/access/domains")[1]["tfa"], "yubico")
         self.assertEqual(set(self.rest.get("/access/domains/pve")), {"type", "comment", "tfa", "digest"})
 
+    def test_the_own_password_changes_without_a_new_login(self) -> None:
+        self.rest.post("/access/users", userid="stays@pve", password=PASSWORD)
+        old, new = self.login("stays@pve"), self.client()
+        change = {"userid": "stays@pve", "password": "another password", "keep-login": 1}
+        other = self.env.atoll("access", "password", "set", "stays@pve", "--password", "-", "--keep-login", "1",
+                               text_in=PASSWORD, check=False)
+        self.assertIn("only for your own password", other.stderr)
+        new.login("stays@pve", old.put("/access/password", **change, **{"confirmation-password": PASSWORD}))
+        new.get("/version")
+        self.refused(401, old.get, "/version")
+        self.assertIsNone(new.put("/access/password", userid="stays@pve", password=PASSWORD,
+                                  **{"confirmation-password": "another password"}))
+        self.refused(401, new.get, "/version")
+        done = self.env.atoll("access", "password", "set", "stays@pve", "--password", "-", "--output", "table",
+                              text_in=PASSWORD)
+        self.assertEqual(done.stdout, "The password of stays@pve was changed.\n")
+
     def test_a_ticket_does_not_come_back_with_its_user(self) -> None:
         path = "/access/users/back@pve"
         self.rest.post("/access/users", userid="back@pve", password=PASSWORD)

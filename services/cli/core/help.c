@@ -46,6 +46,7 @@ static const struct {
     {"storage", "storages and their volumes"},
     {"store", "files of the configuration tree (root on this node only)"},
     {"task", "running and finished tasks"},
+    {"tenant", "users who run guests in a pool of their own"},
 };
 
 #define TEXT_HELP                                                                                            \

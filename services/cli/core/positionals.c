@@ -6,6 +6,7 @@
 #include "atoll/lxc/v1/launch.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/qemu/v1/launch.atl.h"
+#include "atoll/tenant/v1/tenant.atl.h"
 #include "core/core.h"
 #include "pure/base/text.h"
 
@@ -82,6 +83,11 @@ static size_t list_positionals(const struct atl_rpc *rpc, struct atl_arena *aren
     if (cli_is_launch(rpc)) {
         names[count++] = "image";
         names[count++] = rpc == &atl_rpc_qemu_v1_Launcher_Launch ? "name" : "hostname";
+        return count;
+    }
+    if (rpc == &atl_rpc_tenant_v1_Tenants_CreateTenant) {
+        names[count++] = "poolid";
+        names[count++] = "userid";
         return count;
     }
     if (atl_text_begins(rpc->service->name, "atoll.image."))

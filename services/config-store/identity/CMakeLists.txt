@@ -1,7 +1,8 @@
 # Users, tokens and permissions.
 target_sources(config_store_shell PRIVATE audit.c checker.c factor_files.c helper.c identity.c login_factor.c password.c pool_guard.c
   rpc_access.c rpc_factor_add.c rpc_factors.c rpc_groups.c rpc_identity.c rpc_login.c rpc_logout.c rpc_openid.c rpc_pools.c
-  rpc_realms.c rpc_roles.c rpc_sync.c rpc_sync_jobs.c rpc_tokens.c rpc_users.c shadow.c sync_scheduler.c task_sync.c)
+  rpc_realms.c rpc_roles.c rpc_sync.c rpc_sync_jobs.c rpc_tenants.c rpc_tokens.c rpc_users.c shadow.c
+  sync_scheduler.c task_sync.c)
 
 # Only this helper links the libraries of LDAP, JOSE and WebAuthn.
 pkg_check_modules(AUTH_CHECKS REQUIRED IMPORTED_TARGET GLOBAL cjose libfido2 libcbor)

@@ -271,4 +271,5 @@ ATL_HANDLERS(access_v1_Access, struct config_service, .CheckTicket = handle_chec
 void config_serve_access(struct config_service *config)
 {
     ATL_SERVE(config->bus, access_v1_Access, config);
+    config_serve_tenants(config);
 }

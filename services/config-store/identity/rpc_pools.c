@@ -9,6 +9,7 @@
 #include "core/identity/rights.h"
 #include "core/tree/pool_names.h"
 #include "identity/pool_guard.h"
+#include "identity/rpc_users.h"
 #include "pure/base/array.h"
 #include "pure/codec/codec.h"
 #include "pure/codec/pack.h"
@@ -175,9 +176,8 @@ static bool set_display_name(struct config_edit *edit, const char *pool, const c
     return true;
 }
 
-static bool create_pool(struct config_edit *edit, const void *input)
+bool config_edit_add_pool(struct config_edit *edit, const Atoll__Pool__V1__CreatePoolRequest *params)
 {
-    const Atoll__Pool__V1__CreatePoolRequest *params = input;
     struct atl_arena *arena = atl_request_arena(edit->request);
     if (atl_acl_pool(edit->acl, params->poolid) != NULL) {
         config_refuse(edit->request, ATL_E_EXISTS, "poolid",
@@ -197,8 +197,12 @@ static bool create_pool(struct config_edit *edit, const void *input)
         pool->comment = atl_arena_strdup(arena, params->comment);
     /* An edit of user.cfg may have removed a pool of this id, and left its name. */
     return config_pool_guard_edit(edit, params->poolid, params->limits, NULL) &&
-           set_display_name(edit, params->poolid, params->display_name ?: "") &&
-           config_edit_finish_users(edit);
+           set_display_name(edit, params->poolid, params->display_name ?: "");
+}
+
+static bool create_pool(struct config_edit *edit, const void *params)
+{
+    return config_edit_add_pool(edit, params) && config_edit_finish_users(edit);
 }
 
 static enum atl_code handle_create(struct config_service *config, struct atl_request *request,

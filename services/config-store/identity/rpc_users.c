@@ -10,6 +10,7 @@
 #include "identity/helper.h"
 #include "identity/identity.h"
 #include "identity/password.h"
+#include "identity/shadow.h"
 #include "pure/codec/codec.h"
 #include "pure/codec/json_write.h"
 #include "pure/formats/warnings.h"
@@ -282,17 +283,9 @@ static bool set_keys(struct config_edit *edit, struct atl_user *user, const char
     return true;
 }
 
-struct create_op { /* lives as long as the request */
-    struct config_service *config;
-    struct atl_request *request;
-    const Atoll__Access__V1__CreateUserRequest *input;
-    const char *hash; /* password hash; NULL: no password */
-};
-
-static bool create_user(struct config_edit *edit, const void *params)
+bool config_edit_add_user(struct config_edit *edit, const struct config_new_user *new_user)
 {
-    const struct create_op *create_op = params;
-    const Atoll__Access__V1__CreateUserRequest *input = create_op->input;
+    const Atoll__Access__V1__CreateUserRequest *input = new_user->input;
     if (atl_acl_user(edit->acl, input->userid) != NULL) {
         config_refuse(edit->request, ATL_E_EXISTS, "userid",
                       "create user failed: " CONFIG_USERS_LOCKED "user '%s' already exists", input->userid);
@@ -313,31 +306,28 @@ static bool create_user(struct config_edit *edit, const void *params)
         return false;
     if (input->groups != NULL && !set_groups(edit, input->userid, input->groups, true))
         return false;
-    config_edit_users(edit);
-    if (strcmp(strrchr(input->userid, '@'), "@pve") ==
-        0) /* without a hash, this deletes a leftover password */
-        config_edit_password(edit, input->userid, create_op->hash);
-    config_edit_finish(edit);
+    /* Without a hash, this deletes a leftover password. */
+    if (strcmp(strrchr(input->userid, '@'), "@pve") == 0)
+        config_edit_password(edit, input->userid, new_user->hash);
     return true;
 }
 
 static void on_created_hash(const struct config_check_result *result, void *user)
 {
-    struct create_op *create_op = user;
+    struct config_new_user *new_user = user;
     if (result->code != ATL_OK) {
-        atl_request_fail(create_op->request, &result->error, NULL);
+        atl_request_fail(new_user->request, &result->error, NULL);
         return;
     }
-    create_op->hash = atl_arena_strdup(atl_request_arena(create_op->request), result->hash);
-    config_edit_run(create_op->config, create_op->request, create_user, create_op);
+    new_user->hash = atl_arena_strdup(atl_request_arena(new_user->request), result->hash);
+    config_edit_run(new_user->config, new_user->request, new_user->edit, new_user);
 }
 
-enum atl_code config_handle_create_user(struct config_service *config, struct atl_request *request,
-                                        const Atoll__Access__V1__CreateUserRequest *params,
-                                        struct atl_error *err)
+enum atl_code config_new_user_begin(struct config_new_user *new_user, struct atl_error *err)
 {
-    struct create_op *create_op = atl_arena_new(atl_request_arena(request), struct create_op);
-    *create_op = (struct create_op){.config = config, .request = request, .input = params};
+    struct config_service *config = new_user->config;
+    struct atl_request *request = new_user->request;
+    const Atoll__Access__V1__CreateUserRequest *params = new_user->input;
     const char *realm = strrchr(params->userid, '@');
     const struct atl_objects realms = config_current_realms(config, atl_request_arena(request));
     if (realm == NULL || config_realms_find(&realms, realm + 1) == NULL)
@@ -346,15 +336,29 @@ enum atl_code config_handle_create_user(struct config_service *config, struct at
                         params->userid);
     ATL_TRY(config_name_check_user(params->userid, err));
     if (params->password == NULL) {
-        config_edit_run(config, request, create_user, create_op);
+        config_edit_run(config, request, new_user->edit, new_user);
         return ATL_OK;
     }
     if (strcmp(realm, "@pve") != 0)
         return atl_fail(err, ATL_E_INVALID, "password",
                         ATL_CODED("realm-own-passwords", "realm '%s' manages its own passwords"), realm + 1);
     const struct config_check check = {.user = params->userid, .hash_new = params->password};
-    return config_checker_run(config_identity_checker(config->identity), &check, on_created_hash, create_op,
+    return config_checker_run(config_identity_checker(config->identity), &check, on_created_hash, new_user,
                               err);
+}
+
+static bool create_user(struct config_edit *edit, const void *new_user)
+{
+    return config_edit_add_user(edit, new_user) && config_edit_finish_users(edit);
+}
+
+enum atl_code config_handle_create_user(struct config_service *config, struct atl_request *request,
+                                        const Atoll__Access__V1__CreateUserRequest *params,
+                                        struct atl_error *err)
+{
+    const struct config_new_user new_user = {
+        .config = config, .request = request, .input = params, .edit = create_user};
+    return config_new_user_begin(atl_arena_copy(atl_request_arena(request), &new_user, sizeof new_user), err);
 }
 
 static bool update_user(struct config_edit *edit, const void *input)
@@ -435,7 +439,32 @@ struct update_op { /* lives as long as the request */
     const char *password;
     const char *hash;
     bool by_pam; /* PAM has already changed the password */
+    bool keeps_login;
 };
+
+/* The ticket begins a new session, so a stolen copy of the caller's ticket ends with the old password too. */
+static void reply_with_ticket(void *user)
+{
+    struct update_op *update_op = user;
+    struct config_service *config = update_op->config;
+    struct atl_arena *arena = atl_request_arena(update_op->request);
+    auto reply = pb_access_change_password_reply();
+    if (update_op->keeps_login && update_op->by_pam &&
+        config_shadow_defer(config_identity_shadow(config->identity), arena, reply_with_ticket, update_op))
+        return;
+    if (update_op->keeps_login)
+        reply.ticket = config_identity_ticket(config->identity, update_op->userid, config_new_stamp(), arena);
+    (void)atl_request_reply(update_op->request, &reply.base);
+}
+
+static void on_password_stored(const struct config_store_result *result, void *user)
+{
+    struct update_op *update_op = user;
+    if (result->code == ATL_OK)
+        reply_with_ticket(update_op);
+    else
+        atl_request_fail(update_op->request, &result->error, NULL);
+}
 
 static bool change_password(struct config_edit *edit, const void *params)
 {
@@ -451,7 +480,10 @@ static bool change_password(struct config_edit *edit, const void *params)
     edit->urgent = true;
     if (!update_op->by_pam)
         config_edit_password(edit, update_op->userid, update_op->hash);
-    return config_edit_finish_users(edit);
+    config_edit_users(edit);
+    config_edit_commit(edit, on_password_stored,
+                       atl_arena_copy(edit->acl->arena, update_op, sizeof *update_op));
+    return true;
 }
 
 static void on_changed_hash(const struct config_check_result *result, void *user)
@@ -521,6 +553,11 @@ enum atl_code config_handle_change_password(struct config_service *config, struc
     if (own && params->confirmation_password == NULL)
         return atl_fail(err, ATL_E_INVALID, "confirmation-password",
                         ATL_CODED("password-required", "is required: give your current password"));
+    if (params->keep_login && (!own || atl_request_principal(request)->session == 0))
+        return atl_fail(
+            err, ATL_E_INVALID, "keep-login",
+            ATL_CODED("keep-login-own", "only for your own password, and for a login with a ticket"));
+    update_op->keeps_login = params->keep_login;
     if (update_op->by_pam)
         run_checker(update_op, &(const struct config_check){.user = caller,
                                                             .password = params->confirmation_password,

@@ -3,7 +3,9 @@
 #define CONFIG_IDENTITY_RPC_USERS_H
 
 #include "atoll/access/v1/access.atl.h"
+#include "atoll/pool/v1/pool.pb-c.h"
 #include "config.h"
+#include "tree/file_edit.h"
 
 void config_handle_list_users(struct config_service *config, struct atl_request *request,
                               const Atoll__Access__V1__ListUsersRequest *params);
@@ -55,6 +57,22 @@ void config_handle_update_role(struct config_service *config, struct atl_request
                                const Atoll__Access__V1__UpdateRoleRequest *in);
 void config_handle_delete_role(struct config_service *config, struct atl_request *request,
                                const Atoll__Access__V1__DeleteRoleRequest *in);
+
+/* The creation of a user. It must live as long as the request. */
+struct config_new_user {
+    struct config_service *config;
+    struct atl_request *request;
+    const Atoll__Access__V1__CreateUserRequest *input;
+    config_edit_fn *edit; /* gets this struct, and calls config_edit_add_user() */
+    const char *hash;     /* of the password; NULL: none */
+};
+/* Checks the name and the realm, hashes the password, and runs the edit. Errors: ATL_E_INVALID. */
+enum atl_code config_new_user_begin(struct config_new_user *new_user, struct atl_error *err);
+/* These add to edit->acl and to the related files, but do not commit. False: the request was refused. */
+bool config_edit_add_user(struct config_edit *edit, const struct config_new_user *new_user);
+bool config_edit_add_pool(struct config_edit *edit, const Atoll__Pool__V1__CreatePoolRequest *params);
+
+void config_serve_tenants(struct config_service *config);
 
 /* Returns for each user of the subject's acl whether the subject may see it. */
 bool *config_visible_users(struct atl_subject *subject, struct atl_arena *arena);

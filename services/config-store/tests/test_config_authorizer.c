@@ -272,6 +272,7 @@ static const char *const table[][2] = {
     {"GET /nodes/{node}/lxc/{vmid}@(|/status|/snapshot/{snapname})", USERS},
     {"GET /access/@(users/{userid}|groups/{groupid})", "PVE@(Admin|UserAdmin|Auditor|SysAdmin)"},
     {"* /access/@(users|groups|password)*", "PVE@(Admin|UserAdmin)"},
+    {"POST /access/tenants", "PVEAdmin"},
     {"GET /pools*", "PVE@(Admin|Auditor|PoolAdmin|PoolUser)"},
     {"* /pools*", "PVE@(Admin|PoolAdmin)"},
     {"GET /nodes/{node}/qemu/{vmid}?(/agent|/status)", USERS},
