@@ -8,6 +8,7 @@
 #include "atoll/store/v1/identity.pb-c.h"
 #include "io/loop.h"
 #include "pure/access/assertion.h"
+#include "pure/access/only_choice.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 
@@ -393,7 +394,8 @@ static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, co
         return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (API tokens may not call this)");
     if (rpc->perm == NULL && is_listed(rpc->callers, principal->service))
         return ATL_OK; /* an internal method that a listed service calls for a user */
-    return atl_perm_check(rpc->perm, rpc->input, input, subject, arena, err);
+    /* The input belongs to the request, and no handler has seen it yet. */
+    return atl_perm_check_with_pool(rpc, (ProtobufCMessage *)(uintptr_t)input, subject, arena, err);
 }
 
 static struct atl_revision get_revision(void *self)

@@ -2,7 +2,7 @@ find_path(CZMQ_HEADERS czmq.h REQUIRED) # only the headers; see certificate.c
 pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 atl_core(cli_core core/ceph.c core/commands.c core/args.c core/complete.c core/forms.c core/help.c core/man.c core/confirm.c core/table.c
   core/text.c core/units.c core/aliases.c core/hints.c core/answer.c core/children.c core/data.c
-  core/link.c core/machine.c core/owner.c core/report.c core/box.c core/columns.c
+  core/link.c core/machine.c core/owner.c core/report.c core/box.c core/columns.c core/placement.c
   core/outcome.c core/positionals.c core/everyday.c core/guests.c core/suggest.c core/view.c core/task_words.c core/screen.c
   LIBS atl_identity atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})

@@ -1,12 +1,16 @@
-/* Chooses the node of a command: the given one, the guest's, the task's, this one, the only one, or all. */
+/* Chooses the node of a command: the given one, the guest's, the task's, this one, the best one, or all. */
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/cluster/v1/cluster.atl.h"
+#include "atoll/lxc/v1/launch.atl.h"
+#include "atoll/qemu/v1/launch.atl.h"
+#include "atoll/storage/v1/storage.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "cli.h"
 #include "core/guests.h"
+#include "core/placement.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
@@ -170,6 +174,49 @@ static enum atl_code resolve_localhost(const struct cli_transport *transport, st
     return ATL_OK;
 }
 
+/* An image on a local storage exists only on some nodes, and not every user may download one. */
+static bool has_image(const struct cli_args *args, const struct cli_transport *transport, const char *node,
+                      struct atl_arena *arena)
+{
+    const char *image = param_value(args, "image") ?: param_value(args, "ostemplate") ?: param_value(args, "archive");
+    if (image == NULL)
+        return true;
+    const struct atl_param of_storage[] = {{"node", node},
+                                           {"storage", atl_arena_strndup(arena, image, strcspn(image, ":"))}};
+    ATL_JSON_AT_EXIT json_object *volumes = NULL;
+    if (strchr(image, ':') != NULL &&
+        fetch_list(transport, &atl_rpc_storage_v1_Storage_ListContent, of_storage, ATL_COUNT(of_storage),
+                   &volumes, &(struct atl_error){0}) == ATL_OK)
+        return atl_json_find(volumes, "volid", image) != NULL;
+    if (!cli_is_launch(args->command->rpc))
+        return false;
+
+    const struct atl_param of_launch[] = {{"node", node}, {"image", image}};
+    const struct atl_rpc *preview = args->command->rpc == &atl_rpc_qemu_v1_Launcher_Launch
+                                        ? &atl_rpc_qemu_v1_Launcher_Preview
+                                        : &atl_rpc_lxc_v1_Launcher_Preview;
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    return transport->call(transport->self, preview, of_launch, ATL_COUNT(of_launch), &json,
+                           &(struct atl_errors){0}, &(struct atl_error){0}) == ATL_OK;
+}
+
+/* If no node has the image, the best node gets the request, and names the cause. */
+static enum atl_code choose_node_of_new_guest(const struct cli_args *args,
+                                              const struct cli_transport *transport, struct atl_arena *arena,
+                                              const char **ret_node, struct atl_error *err)
+{
+    ATL_JSON_AT_EXIT json_object *resources = NULL;
+    ATL_TRY(fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListResources, NULL, 0, &resources, err));
+    const char *const *nodes = cli_rank_nodes(args, resources, arena);
+    if (nodes[0] == NULL)
+        return only_node(transport, arena, ret_node, err);
+    size_t chosen = 0;
+    while (nodes[1] != NULL && nodes[chosen] != NULL && !has_image(args, transport, nodes[chosen], arena))
+        chosen++;
+    *ret_node = nodes[chosen] ?: nodes[0];
+    return ATL_OK;
+}
+
 static enum atl_code guess_node(const struct cli_args *args, const struct cli_transport *transport,
                                 struct atl_arena *arena, const char **ret_node, struct atl_error *err)
 {
@@ -178,6 +225,8 @@ static enum atl_code guess_node(const struct cli_args *args, const struct cli_tr
     ATL_TRY(find_node_of_guest(args, transport, arena, ret_node, &unlisted, err));
     if (*ret_node == NULL && transport->own_node != NULL)
         *ret_node = transport->own_node(transport->self);
+    if (*ret_node == NULL && cli_places_guest(args->command->rpc))
+        return choose_node_of_new_guest(args, transport, arena, ret_node, err);
     enum atl_code code = *ret_node != NULL ? ATL_OK : only_node(transport, arena, ret_node, err);
     if (code == ATL_E_INVALID && unlisted)
         return atl_fail(err, ATL_E_ABSENT, "vmid",

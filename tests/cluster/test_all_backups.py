@@ -1,9 +1,12 @@
 #!/usr/bin/python3
 """The list of all backups on two nodes: each local folder counts, a store counts once, and a silent node is unknown."""
+import os
 import unittest
 
 import support_path  # noqa: F401
 from support.cases import TestbedCase, finish_task
+from support.deploy import guests
+from support.paths import binary
 from support.wait import wait_for_api
 
 GUESTS = "/cluster/backup-info/guests"
@@ -47,6 +50,21 @@ class TwoNodes(TestbedCase):
         for upid in [self.rest(1).post(f"/nodes/n{node}/vzdump", vmid=110, storage="near") for node in (1, 2)]:
             finish_task(self.rest(1), upid)
         self.assertEqual(len(self.volumes(2, "near", content="backup", vmid=110)), 3)
+
+    def test_the_command_of_a_tenant_finds_the_node_with_the_template(self) -> None:
+        rest = self.rest(1)
+        rest.post("/storage", storage="own", type="dir", path="/srv/own", content="rootdir,vztmpl,backup")
+        wait_for_api("the storage", 30, lambda: [row["status"] for row in rest.get("/cluster/resources", type="storage")
+                                                 if row["storage"] == "own"] == ["available"] * 2)
+        rest.wait(self.rest(2).upload("n2", "own", "vztmpl", guests.TEMPLATE, lambda *_: None))
+        rest.post("/access/tenants", poolid="acme", userid="acme@pve", storage="own", bridge="vmbr0")
+        token = "acme@pve!cli=" + rest.post("/access/users/acme@pve/token/cli", privsep=0)["value"]
+        self.testbed.exec(1, "env", f"ATOLL_TOKEN={token}", f"ATOLL_CACERT={self.testbed.state['cacert']['1']}",
+                          binary("atoll"), "--host", self.testbed.node(1).url,
+                          "ct", "launch", f"own:vztmpl/{os.path.basename(guests.TEMPLATE)}", "web", "--start", "0")
+        [member] = rest.get("/pools/acme")["members"]
+        self.assertEqual(member["node"], "n2")
+        finish_task(rest, rest.delete(f"/nodes/n2/lxc/{member['vmid']}"))
 
 
 if __name__ == "__main__":

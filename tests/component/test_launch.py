@@ -248,7 +248,7 @@ class Launch(unittest.TestCase):
         with self.assertRaisesRegex(ApiError, "Datastore.AllocateTemplate"):
             self.launch(300, rest=ann, image="debian-13", pool="anns")
         self.shell("atoll image download local debian-13; atoll image download local alpine --kind ct")
-        for cause, kind, params in (("VM.Allocate", "qemu", {"pool": None}), ("Sys.Modify", "qemu", {"args": "-S"}),
+        for cause, kind, params in (("VM.Allocate", "qemu", {"pool": "others"}), ("Sys.Modify", "qemu", {"args": "-S"}),
                                     ("Sys.AccessNetwork", "lxc", {"image": "127.0.0.1:1/app:1"})):
             with self.assertRaisesRegex(ApiError, cause):
                 given = {"image": "debian-13", "pool": "anns", **params}

@@ -160,7 +160,6 @@ class Rights(unittest.TestCase):
         rest = self.user("pooler", Maker="/pool/own", Space="/storage/local", Bridge="/sdn/zones/localnetwork/vmbr0")
         template = next(v["volid"] for v in self.env.rest.get(self.env.path("storage", "local", "content"))
                         if v["content"] == "vztmpl")
-        self.denied("/vms/220", "VM.Allocate", rest.post, self.env.path("qemu"), vmid=220)
         self.denied("/pool/other", "VM.Allocate", rest.post, self.env.path("qemu"), vmid=220, pool="other")
         rest.wait(rest.post(self.env.path("qemu"), vmid=220, pool="own", memory=64))
         rest.wait(rest.post(self.env.path("lxc"), vmid=221, pool="own", ostemplate=template, rootfs="local:0",

@@ -9,9 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.cases import NodeCase, finish_task
 from support.deploy import guests
 from support.node import NodeEnv
-from support.rest import ApiError, Rest, TaskError
+from support.paths import binary
+from support.rest import ApiError, Rest, TaskError, warnings_of
 from support.wait import wait_for_api
 
 PASSWORD = "a password of tests"
@@ -341,6 +343,95 @@ class Tenants(unittest.TestCase):
         with self.assertRaisesRegex(TaskError, "space|too small|fit"):
             self.run_task(self.admin, "post", "lxc", vmid=170, **{**NEW["lxc"], "ostemplate": "local:vztmpl/large.tar.gz",
                                                                   "rootfs": "local:0.0078125"})
+
+
+class SetUp(NodeCase):
+    """One method sets up a tenant, who then names neither the pool nor the network."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.env.set_up_storage()
+
+    @staticmethod
+    def tenant(name: str, **more: Any) -> dict[str, Any]:
+        return {"poolid": name, "userid": f"{name}@pve", "password": PASSWORD, "storage": "local", "bridge": "vmbr0", **more}
+
+    def log_in(self, name: str) -> Rest:
+        rest = Rest(self.env.node.url, self.env.ca)
+        rest.login(f"{name}@pve", PASSWORD)
+        return rest
+
+    def accounts(self) -> list[Any]:
+        return [self.rest.get(path) for path in ("/access/users", "/access/acl", "/pools")]
+
+    def members(self, pool: str) -> list[int]:
+        return sorted(row["vmid"] for row in self.rest.get(f"/pools/{pool}")["members"])
+
+    def test_a_new_tenant_works_at_once_in_the_own_pool_and_network(self) -> None:
+        self.atoll("network", "create", "acme", "10.20.0.0/24")
+        self.atoll("tenant", "create", "acme", "acme@pve", "--password", "-", "--storage", "local", "--bridge", "acme",
+                   "--max-memory", "1G", text_in=PASSWORD)
+        self.assertEqual(self.rest.get("/pools/acme")["max-memory"], 1024)
+        self.task("qemu", vmid=199, memory=64)
+        acme, path = self.log_in("acme"), self.env.path
+        token = "acme@pve!cli=" + acme.post("/access/users/acme@pve/token/cli", privsep=0)["value"]
+        self.env.run("env", f"ATOLL_TOKEN={token}", f"ATOLL_CACERT={self.env.ca}", binary("atoll"), "--host", self.env.node.url,
+                     "ct", "launch", TEMPLATE, "web", "--vmid", "100", "--memory", "64", "--disk-size", "1")
+        self.assertIn("bridge=acme", self.config("lxc", 100)["net0"])
+        finish_task(acme, acme.post(path("lxc/100/status/stop")))
+        finish_task(acme, acme.post(path("lxc/100/clone"), newid=101))
+        finish_task(acme, acme.post(path("qemu"), vmid=102, **NEW["qemu"]))
+        finish_task(acme, acme.post(path("qemu/102/clone"), newid=103))
+        finish_task(acme, acme.post(path("vzdump"), vmid=102, storage="local"))
+        finish_task(acme, acme.post(path("qemu"), vmid=104, archive=self.volumes("local", content="backup", vmid=102)[0]))
+        self.assertEqual(self.members("acme"), [100, 101, 102, 103, 104])
+        finish_task(acme, acme.delete(path("qemu/104")))
+        self.assertEqual(sorted(row["vmid"] for row in acme.get("/cluster/resources", type="vm")), [100, 101, 102, 103])
+        self.refused(403, "vmbr0", acme.put, path("qemu/102/config"), net0="virtio,bridge=vmbr0")
+        self.refused(403, "Pool.Allocate", acme.put, "/pools/acme", **{"max-memory": 0})
+
+        upid = acme.post(path("launch/lxc"), vmid=105, image=TEMPLATE, memory="1G")
+        self.assertRaisesRegex(TaskError, "max-memory", acme.wait, upid)
+        self.assertNotRegex("\n".join(acme.log_of(path("tasks", upid))), "created volume|archive")
+
+    def test_only_a_single_pool_is_chosen(self) -> None:
+        self.rest.post("/access/tenants", **self.tenant("two", vlan=7))
+        two = self.log_in("two")
+        self.assertIn("tag=7", two.get(self.env.path("launch/lxc"))["net0"])
+        self.rest.post("/pools", poolid="two/inner")
+        finish_task(two, two.post(self.env.path("qemu"), vmid=120, memory=64))
+        self.assertEqual(self.members("two"), [120])
+        self.rest.post("/pools", poolid="second")
+        self.rest.put("/access/acl", path="/pool/second", users="two@pve", roles="PVEVMAdmin")
+        self.refused(403, "VM.Allocate", two.post, self.env.path("qemu"), vmid=121, memory=64)
+
+    def test_a_refused_tenant_leaves_nothing(self) -> None:
+        self.rest.post("/access/tenants", **self.tenant("first"))
+        before = self.accounts()
+        for status, text, wrong in ((400, "'nosuch' does not exist", {"storage": "local,nosuch"}),
+                                    (400, "'nosuch' is neither", {"bridge": "nosuch"}),
+                                    (400, "no such group", {"groups": "nosuch"}),
+                                    (400, "parent pool", {"poolid": "no/such"}),
+                                    (500, "pool 'first' already exists", {"poolid": "first"}),
+                                    (500, "user 'first@pve' already exists", {"userid": "first@pve"})):
+            self.refused(status, text, self.rest.post, "/access/tenants", **self.tenant("next", **{"max-guests": 1}, **wrong))
+            self.assertEqual(self.accounts(), before)
+        self.assertIn("other users can use this network",
+                      warnings_of(self.rest, "POST", "/access/tenants", **self.tenant("next")))
+
+    def test_the_caller_needs_the_right_for_each_step(self) -> None:
+        needed = (("/access", "PVEUserAdmin"), ("/pool", "PVEPoolAdmin"), ("/pool", "PVEVMAdmin"),
+                  ("/storage/local", "PVEDatastoreAdmin"), ("/sdn/zones/localnetwork/vmbr0/9", "Administrator"))
+        for number, lacking in enumerate(needed):
+            caller = self.client(f"lacks{number}@pve", *(rule for rule in needed if rule != lacking))
+            self.refused(403, "Permission check failed", caller.post, "/access/tenants", **self.tenant("third", vlan=9))
+        caller = self.client("reseller@pve", *needed)
+        self.rest.post("/access/groups", groupid="admins")
+        self.rest.put("/access/acl", path="/", groups="admins", roles="Administrator")
+        for more in ({}, {"vlan": 9, "groups": "admins"}):
+            self.refused(403, "Permission check failed", caller.post, "/access/tenants", **self.tenant("third", **more))
+        caller.post("/access/tenants", **self.tenant("third", vlan=9))
 
 
 if __name__ == "__main__":

@@ -11,7 +11,9 @@
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "core/core.h"
+#include "core/placement.h"
 #include "core/units.h"
+#include "pure/formats/json_read.h"
 
 struct fixture {
     struct atl_arena arena;
@@ -550,6 +552,7 @@ static void errors_with_a_fixed_text_get_a_hint(void **state)
     static const char *const cases[][2] = {
         {"VM is locked (backup)", "vm unlock"},
         {"CT is locked (create)", "ct unlock"},
+        {"VM is locked (clone)", "its repair (atoll cluster check); only if it has neither"},
         {"VM 100 is running - destroy failed", "vm stop"},
         {"unable to destroy CT 100 - container is running", "ct stop"},
         {"can't remove CT 100 - protection mode enabled", "--protection 0"},
@@ -569,8 +572,6 @@ static void common_mistakes_in_options_get_a_hint(void **state)
 {
     struct fixture *f = *state;
     static const char *const cases[][3] = {
-        {"vm", "--memory=lots", "MiB"},
-        {"ct", "--memory=lots", "MiB"},
         {"ct", "--net1=bridge=vmbr0", "name=eth0"},
         {"vm", "--cores=2G", "no hint"},
     };
@@ -585,6 +586,38 @@ static void common_mistakes_in_options_get_a_hint(void **state)
         const char *hint = cli_error_hint(&f->err, &errors);
         assert_non_null(strstr(hint != NULL ? hint : "no hint", cases[i][2]));
     }
+}
+
+static const char *ranked(struct fixture *f, const char *resources)
+{
+    ATL_JSON_AT_EXIT json_object *rows = json_tokener_parse(resources);
+    const char *text = "";
+    for (const char *const *node = cli_rank_nodes(&f->args, rows, &f->arena); *node != NULL; node++)
+        text = atl_arena_format(&f->arena, "%s%s ", text, *node);
+    return text;
+}
+
+static void a_new_guest_goes_to_a_node_that_can_take_it(void **state)
+{
+    struct fixture *f = *state;
+    static const char of_tenant[] =
+        "[{'type':'node','node':'a','status':'online'}, {'type':'node','node':'b','status':'online'},"
+        " {'type':'node','node':'c','status':'offline'}, {'type':'node','node':'d','status':'online'},"
+        " {'type':'node','node':'e','status':'online','maintenance':1}, {'type':'lxc','node':'a','vmid':100},"
+        " {'type':'storage','node':'a','storage':'fast','status':'available'},"
+        " {'type':'storage','node':'b','storage':'fast','status':'unknown'},"
+        " {'type':'storage','node':'b','storage':'slow','status':'available'},"
+        " {'type':'storage','node':'c','storage':'fast','status':'available'},"
+        " {'type':'storage','node':'e','storage':'fast','status':'available'}]";
+    assert_atl_ok(PARSE(f, "ct", "launch", "alpine", "web"), &f->err);
+    assert_string_equal(ranked(f, of_tenant), "b a ");
+    assert_string_equal(ranked(f, "[{'type':'node','node':'a','status':'online','maxmem':9,'mem':8},"
+                                  " {'type':'node','node':'b','status':'online','maxmem':4,'mem':1}]"),
+                        "b a ");
+    assert_atl_ok(PARSE(f, "vm", "create", "101", "--scsi0", "fast:8"), &f->err);
+    assert_string_equal(ranked(f, of_tenant), "a ");
+    assert_atl_ok(PARSE(f, "vm", "create", "100", "--force", "1"), &f->err);
+    assert_string_equal(ranked(f, of_tenant), "a ");
 }
 
 static void help_mentions_options_and_files_only_where_they_apply(void **state)
@@ -644,6 +677,7 @@ int main(void)
         cmocka_unit_test(unlock_changes_only_the_lock),
         cmocka_unit_test(errors_with_a_fixed_text_get_a_hint),
         cmocka_unit_test(common_mistakes_in_options_get_a_hint),
+        cmocka_unit_test(a_new_guest_goes_to_a_node_that_can_take_it),
         cmocka_unit_test(help_mentions_options_and_files_only_where_they_apply),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -192,7 +192,7 @@ static enum atl_code apply_report(struct create_op *create_op, const struct atl_
         return atl_fail(err, ATL_E_INTERNAL, NULL, "unpacked the template, but cannot detect its OS type");
     if (create_op->config->ostype == NULL) {
         create_op->config->ostype = ostype;
-        if (strcmp(ostype, "unmanaged") == 0 && image == NULL)
+        if (find_in_report(report, "undetected", &worker->arena) != NULL && image == NULL)
             atl_task_warn(worker->task,
                           "cannot detect the distribution, so Atoll writes no host name, resolver "
                           "or network file; set ostype to choose one");
@@ -377,9 +377,27 @@ static enum atl_code fill_container(struct create_op *create_op, struct atl_erro
     return code;
 }
 
+/* The write of the file checks the limits of the pool too, but only after the download and the unpacking. */
+static enum atl_code check_pool_limits(const struct create_op *create_op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    Atoll__Lxc__V1__Config *config = create_op->config;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct compute_ct_doc doc;
+    for (size_t i = 0; i < config->n_mp; i++) {
+        Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (compute_ct_volume_kind(mp->volume) == COMPUTE_CT_VOLUME_EXISTING)
+            ATL_TRY(read_size(worker, mp->volume, &mp->size, err));
+    }
+    compute_ct_doc_new(config, &worker->arena, &doc);
+    compute_ct_doc_write(&doc, &text);
+    return compute_guest_check_file(&worker->guest, &text, err);
+}
+
 enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker, struct atl_error *err)
 {
     struct create_op create_op = {.worker = worker, .config = worker->spec->create->config};
+    ATL_TRY(check_pool_limits(&create_op, err));
     compute_ct_doc_new(NULL, &worker->arena, &worker->doc);
     enum atl_code code = fill_container(&create_op, err);
     worker->driver->clean(&worker->host, worker->vmid);
@@ -403,6 +421,7 @@ static enum atl_code download_template(struct create_op *create_op, struct atl_e
 static enum atl_code create_container(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
+    ATL_TRY(check_pool_limits(create_op, err));
     ATL_TRY(download_template(create_op, err));
     ATL_TRY(fill_container(create_op, err));
     compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);

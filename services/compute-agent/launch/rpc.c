@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/guest/v1/launch.msg.h"
 #include "atoll/image/v1/catalogue.msg.h"
 #include "atoll/image/v1/work.msg.h"
 #include "atoll/lxc/v1/launch.msg.h"
@@ -17,6 +18,7 @@
 #include "core/vm/qemu_versions.h"
 #include "ct/ct.h"
 #include "launch/launch.h"
+#include "pure/access/only_choice.h"
 #include "pure/base/text.h"
 #include "pure/codec/pack.h"
 #include "task/request.h"
@@ -53,10 +55,33 @@ static Atoll__Image__V1__Launch *describe_launch(const struct launch_op *op,
     return launch;
 }
 
+/* A user who may not use the default bridge gets the only network that the user may use. */
+static void choose_network(struct launch_op *op, const ProtobufCMessage *given)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    const struct atl_message *table =
+        strcmp(op->facts.kind, "vm") == 0 ? &atl_msg_qemu_v1_Config : &atl_msg_lxc_v1_Config;
+    struct atl_subject subject;
+    op->facts.bridge = "vmbr0";
+    if ((given != NULL && atl_message_given(table, given, "net0")) ||
+        compute_check_bridge_permission(op->compute, op->request, op->facts.bridge, NULL) == ATL_OK ||
+        atl_authorizer_subject(op->compute->authorizer, atl_request_principal(op->request), &subject, NULL) !=
+            ATL_OK)
+        return;
+    const struct atl_network_choice only = atl_subject_only_network(&subject, arena);
+    auto interface = op->facts.interface != NULL ? *op->facts.interface : pb_guest_first_interface();
+    if (only.vlan != 0 && !interface.has_vlan)
+        pb_guest_first_interface_set_vlan(&interface, only.vlan);
+    op->facts.bridge = only.bridge ?: op->facts.bridge;
+    op->facts.interface = atl_arena_copy(arena, &interface, sizeof interface);
+}
+
 static enum atl_code apply_preset(struct launch_op *op, const ProtobufCMessage *given,
                                   struct compute_launch_plan *ret_plan)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
+    if (op->facts.bridge == NULL)
+        choose_network(op, given);
     return compute_preset_apply(compute_presets_read(compute_presets_text, arena), &op->facts, given, arena,
                                 ret_plan, &op->error);
 }
@@ -167,8 +192,6 @@ static struct launch_op *begin_launch(const struct launch_op *begun,
     const struct launch_module *module = compute_module_state(op->compute, &compute_launch_module);
     op->facts.sata_trims_safely = module->qemu.sata_trims_safely;
     op->waiting = 1;
-    if (op->facts.bridge == NULL)
-        op->facts.bridge = "vmbr0";
     pb_image_resolve_request_set_kind(resolve, op->facts.kind);
     options.assertion = atl_request_assertion(op->request, &options.assertion_size);
     (void)atl_bus_call(op->compute->bus, &atl_rpc_image_v1_Catalogue_Resolve, &resolve->base, &options,

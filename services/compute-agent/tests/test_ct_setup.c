@@ -126,16 +126,18 @@ static void a_system_is_known_by_its_id_its_relatives_or_its_release_file(void *
         {"ID_LIKE=debian\nID=ubuntu\r\n", "", "/etc/debian_version", "ubuntu"},
         {"ID=linuxmint\nID_LIKE='other ubuntu debian'\n", "", "", "ubuntu"},
         {"ID=sled\nID_LIKE=suse", "", "", "opensuse"},
-        {"VERSION_ID=debian\nID=debianish\n", "", "", "unmanaged"},
+        {"VERSION_ID=debian\nID=debianish\n", "", "", "none"},
         {"", "DISTRIB_ID=Ubuntu\n", "/etc/debian_version", "ubuntu"},
         {"ID=other\n", "", "/etc/debian_version", "debian"},
         {"", "", "/etc/redhat-release", "centos"},
         {"", "", "/etc/alpine-release", "alpine"},
-        {"", "", "", "unmanaged"},
+        {"ID=atoll-busybox\n", "", "", "unmanaged"},
+        {"", "", "", "none"},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         installed = cases[i].file;
-        assert_string_equal(compute_ct_setup_ostype(cases[i].os_release, cases[i].lsb_release, is_installed),
+        assert_string_equal(compute_ct_setup_ostype(cases[i].os_release, cases[i].lsb_release, is_installed)
+                                ?: "none",
                             cases[i].ostype);
     }
     installed = "";

@@ -52,7 +52,7 @@ const char *compute_ct_setup_network(const char *ostype, bool (*exists)(const ch
 bool compute_ct_setup_writes_net(const char *ostype);
 
 /*
- * Returns the ostype of a guest, or "unmanaged". The texts of its files os-release and lsb-release may be "".
+ * Returns the ostype of a guest, or NULL. The texts of its files os-release and lsb-release may be "".
  * exists   tells whether the guest has a file
  */
 const char *compute_ct_setup_ostype(const char *os_release, const char *lsb_release,

@@ -22,6 +22,7 @@ static const struct sign ids[] = {
     {"openeuler", "centos"},
     {"fedora", "fedora"},
     {"alpine", "alpine"},
+    {"atoll-busybox", "unmanaged"}, /* the included template, which needs no files */
     {"suse", "opensuse"},
     {"sles", "opensuse"},
     {"opensuse", "opensuse"},
@@ -68,5 +69,5 @@ const char *compute_ct_setup_ostype(const char *os_release, const char *lsb_rele
     for (size_t i = 0; ostype == NULL && i < ATL_COUNT(release_files); i++)
         if (exists(release_files[i].text))
             ostype = release_files[i].ostype;
-    return ostype ?: "unmanaged";
+    return ostype;
 }

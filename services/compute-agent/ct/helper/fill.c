@@ -34,7 +34,10 @@ static const char *detect_ostype(void)
 /* The files to write depend on the OS type, which is detected from the template unless it is configured. */
 static enum atl_code configure_guest(Atoll__Lxc__V1__Setup *setup, struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *ostype = atl_strdup(setup->ostype[0] != '\0' ? setup->ostype : detect_ostype());
+    const char *known = setup->ostype[0] != '\0' ? setup->ostype : detect_ostype();
+    ATL_FREE_AT_EXIT char *ostype = atl_strdup(known ?: "unmanaged");
+    if (known == NULL)
+        (void)printf("undetected \n");
     (void)printf("ostype %s\n", ostype);
     char *given = setup->ostype;
     setup->ostype = ostype;

@@ -3,8 +3,8 @@
  *
  * The archive is untrusted. The child that reads it has the new volume as its root, the container's ids, no
  * network and few capabilities, so even an exploit of the reader can write only to that volume. Prints a
- * report with the lines "ostype NAME", "skipped COUNT" and, for an OCI image, "image SETTINGS". On failure,
- * prints one line on stderr and exits with 1.
+ * report with the lines "ostype NAME", "undetected", "skipped COUNT" and, for an OCI image, "image SETTINGS".
+ * On failure, prints one line on stderr and exits with 1.
  */
 /*
  * Security of lxc-unpack. User: root; the child that reads the files has the container's ids, no network and
