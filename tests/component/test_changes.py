@@ -112,6 +112,8 @@ class Changes(unittest.TestCase):
             self.assertEqual(first + self.admin.get("/cluster/changes", limit=3, before=first[-1]["id"]), everything[:6])
             self.assertEqual([entry["object"] for entry in self.admin.get("/cluster/changes", kind="zone,job", user=ADMIN)],
                              ["zone/more", "job/more"])
+            self.assertEqual([len(self.admin.get("/cluster/changes", kind="zone,job", user=user))
+                              for user in (ADMIN.split("@")[0][1:].upper(), ADMIN[1:], "nobody")], [2, 0, 0])
             for name, value in (("kind", "guests"), ("object", "vm/100"), ("before", "1")):
                 with self.assertRaises(ApiError) as refused:
                     self.admin.get("/cluster/changes", **{name: value})

@@ -158,6 +158,11 @@ static void a_join_token_is_one_word(void **)
     assert_string_equal(token.secret, "0011aabb.00112233445566778899aabbccddeeff");
     config_join_token_write(&token, &text);
     assert_string_equal(text.data, token_text);
+
+    ATL_FREE_AT_EXIT char *pasted = atl_format(" \t%s \r\n", token_text);
+    assert_int_equal(config_join_token_read(pasted, &token, NULL), ATL_OK);
+    assert_string_equal(token.endpoint, "[fd00::1]:8006");
+    assert_string_equal(token.secret, "0011aabb.00112233445566778899aabbccddeeff");
 }
 
 static void an_invalid_join_token_is_refused(void **)

@@ -105,6 +105,11 @@ bool config_change_matches(const Atoll__Changes__V1__Entry *entry,
         return false;
     if (entry->object == NULL) /* a gap may hide any kind, and any user */
         return true;
-    return (request->kind == NULL || is_of_kinds(entry->object, request->kind)) &&
-           (request->user == NULL || (entry->user != NULL && atl_upid_owned_by(entry->user, request->user)));
+    if (request->kind != NULL && !is_of_kinds(entry->object, request->kind))
+        return false;
+    if (request->user == NULL || entry->user == NULL)
+        return request->user == NULL;
+    /* With its realm, the name is whole: ann@pve must not find joann@pve. */
+    return strchr(request->user, '@') != NULL ? atl_upid_owned_by(entry->user, request->user)
+                                              : strcasestr(entry->user, request->user) != NULL;
 }

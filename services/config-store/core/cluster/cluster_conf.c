@@ -1,11 +1,13 @@
 /* Text formats of a cluster: cluster.conf, etcd.yml and the join token. */
 #include "core/cluster/cluster_conf.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/tree/options.h"
 #include "pure/base/text.h"
 #include "pure/formats/format.h"
+#include "pure/formats/lines.h"
 
 constexpr int QUOTA_BYTES_GIB = 2;
 constexpr int SNAPSHOT_COUNT = 10000;
@@ -142,7 +144,8 @@ enum atl_code config_join_token_read(const char *text, struct config_join_token 
                                      struct atl_error *err)
 {
     struct config_join_token token = {.endpoint = ""};
-    const char *at = text;
+    ATL_FREE_AT_EXIT char *pasted = atl_strdup(text);
+    const char *at = atl_text_trim(pasted);
     if (!parse_part(&at, '/', token.endpoint, sizeof token.endpoint) ||
         !parse_part(&at, '/', token.fingerprint, sizeof token.fingerprint) ||
         !parse_part(&at, '\0', token.secret, sizeof token.secret) || strchr(token.endpoint, ':') == NULL ||
