@@ -7,7 +7,7 @@ pkg_check_modules(CONFIG_JSON REQUIRED IMPORTED_TARGET json-c)
 pkg_check_modules(CONFIG_TLS REQUIRED IMPORTED_TARGET libssl libcrypto)
 
 atl_core(config_store_core
-  LIBS atl_references atl_identity atl_replica atl_ha atl_proto)
+  LIBS atl_bin atl_references atl_identity atl_replica atl_ha atl_proto)
 target_include_directories(config_store_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
 atl_library(config_store_backends

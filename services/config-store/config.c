@@ -98,9 +98,9 @@ static void on_file_changed(struct config_service *config, const char *path, con
     config_events_file(config->events, path, file);
 }
 
-static void on_guest_removed(struct config_service *config, uint32_t vmid)
+static void on_guest_removed(struct config_service *config, uint32_t vmid, const char *identity)
 {
-    config_metrics_forget_guest(config->metrics, vmid);
+    config_metrics_forget_guest(config->metrics, vmid, identity);
 }
 
 static void on_committed(struct config_service *config)

@@ -114,6 +114,22 @@ class Metrics(unittest.TestCase):
         self.assertEqual([list(row) for row in rows], [["time"]] * 96)
         self.assertIn("image", self.rest.get(self.env.path("qemu", 101, "rrd"), timeframe="day", ds="cpu"))
 
+    def test_history_stays_as_long_as_the_bin_has_the_guest(self) -> None:
+        self.rest.put("/cluster/options", bin=3)
+        self.addCleanup(self.rest.put, "/cluster/options", bin=0)
+        folder = Path(self.env.node.state_dir, "config-store/history")
+        self.start_vm(102)
+        first = self.rows_with("cpu", "qemu", 102)[0]["time"]
+        self.rest.wait(self.rest.delete(self.env.path("qemu", 102), force=1))
+        step = self.rows_with("cpu")[-1]["time"]
+        wait_for_api("further steps", LIMIT_S, lambda: self.rows_with("cpu")[-1]["time"] > step + 2)
+        self.rest.wait(self.rest.post("/cluster/backup-info/guests/102/restore"))
+        self.assertEqual(self.rows_with("cpu", "qemu", 102)[0]["time"], first)
+        self.rest.wait(self.rest.delete(self.env.path("qemu", 102)))
+        wait_for_api("the kept file", LIMIT_S, lambda: list(folder.glob("deleted/*")))
+        self.rest.wait(self.rest.delete("/cluster/bin", all=1))
+        wait_for_api("the file to go", LIMIT_S, lambda: not list(folder.glob("deleted/*")))
+
     def test_prometheus_and_the_log_show_only_what_the_caller_may_see(self) -> None:
         wait_for_api("all kinds of figures", LIMIT_S, lambda: all(
             part in self.scrape(self.env.token)[2] for part in

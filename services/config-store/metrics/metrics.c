@@ -49,12 +49,12 @@ void config_metrics_free(struct config_metrics **pointer)
     free(metrics);
 }
 
-void config_metrics_forget_guest(struct config_metrics *metrics, uint32_t vmid)
+void config_metrics_forget_guest(struct config_metrics *metrics, uint32_t vmid, const char *identity)
 {
     if (metrics == NULL)
         return;
     config_recent_forget(&metrics->recent, vmid);
-    config_recorder_forget_guest(metrics->recorder, vmid);
+    config_recorder_forget_guest(metrics->recorder, vmid, identity);
 }
 
 bool config_metrics_helper_failed(const struct atl_process_end *end, struct atl_error *ret_error)

@@ -28,8 +28,9 @@ struct config_metrics {
 /* Starts sampling and serves the methods. step_s: seconds between two rows of the shortest time frame. */
 struct config_metrics *config_metrics_new(struct config_service *config, int64_t step_s);
 void config_metrics_free(struct config_metrics **metrics);
-/* Removes the history of a deleted guest. metrics may be NULL. */
-void config_metrics_forget_guest(struct config_metrics *metrics, uint32_t vmid);
+/* Sets the history of a deleted guest aside, for as long as the bin has the guest. metrics and identity may
+ * be NULL. */
+void config_metrics_forget_guest(struct config_metrics *metrics, uint32_t vmid, const char *identity);
 /* Describes why a helper failed. Returns false if it succeeded. */
 bool config_metrics_helper_failed(const struct atl_process_end *end, struct atl_error *ret_error);
 
@@ -37,7 +38,7 @@ bool config_metrics_helper_failed(const struct atl_process_end *end, struct atl_
 struct config_recorder *config_recorder_new(struct config_metrics *metrics);
 void config_recorder_free(struct config_recorder **recorder);
 void config_recorder_tick(struct config_recorder *recorder, int64_t now_s);
-void config_recorder_forget_guest(struct config_recorder *recorder, uint32_t vmid);
+void config_recorder_forget_guest(struct config_recorder *recorder, uint32_t vmid, const char *identity);
 
 /* The readers answer rrd and rrddata. */
 struct config_readers *config_readers_new(struct config_metrics *metrics);

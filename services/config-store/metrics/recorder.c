@@ -1,10 +1,15 @@
 /* Hands the figures of all objects to atoll-rrd, once in each step. */
+#include <dirent.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/metrics/history.h"
 #include "io/log.h"
 #include "metrics/metrics.h"
+#include "pure/base/map.h"
+#include "pure/codec/guest_identity.h"
 #include "view/view.h"
 
 static const atl_ns write_timeout = 10 * ATL_MINUTE;
@@ -16,21 +21,68 @@ struct config_recorder {
     struct atl_process *writer;
     uint32_t *deleted; /* guests deleted while the writer runs, which may create their files again */
     size_t deleted_count;
+    uint64_t settled_number; /* of the tree, when the histories of deleted guests were last looked at */
     bool failing;
 };
 
-static void remove_file(const struct config_recorder *recorder, uint32_t vmid)
+static const char *guest_file_path(const struct config_recorder *recorder, uint32_t vmid,
+                                   struct atl_arena *arena)
 {
-    ATL_BUF_AT_EXIT struct atl_buf path = {0};
-    atl_buf_printf(&path, "%s/", recorder->metrics->folder);
-    config_history_name(&path, CONFIG_KIND_GUEST, NULL, NULL, vmid);
-    atl_buf_text(&path, ".rrd");
-    (void)unlink(path.data); /* a guest that never ran has no file */
+    ATL_BUF_AT_EXIT struct atl_buf name = {0};
+    config_history_name(&name, CONFIG_KIND_GUEST, NULL, NULL, vmid);
+    return atl_arena_format(arena, "%s/%s.rrd", recorder->metrics->folder, name.data);
 }
 
-void config_recorder_forget_guest(struct config_recorder *recorder, uint32_t vmid)
+/* The histories of deleted guests lie in this folder, each under the identity of its guest. */
+static const char *deleted_folder_path(const struct config_recorder *recorder, struct atl_arena *arena)
 {
-    remove_file(recorder, vmid);
+    return atl_arena_format(arena, "%s/deleted", recorder->metrics->folder);
+}
+
+static void remove_file(const struct config_recorder *recorder, uint32_t vmid)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)unlink(guest_file_path(recorder, vmid, &arena)); /* a guest that never ran has no file */
+}
+
+/* Returns each history to a guest that has come back, and removes it once the bin no longer has the guest. */
+static void settle_deleted(struct config_recorder *recorder, const struct config_status *status)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct config_tree *tree = config_store_tree(recorder->metrics->config->store);
+    const char *path = deleted_folder_path(recorder, &arena);
+    DIR *folder = tree->number != recorder->settled_number ? opendir(path) : NULL;
+    if (folder == NULL)
+        return;
+    recorder->settled_number = tree->number;
+    const struct atl_list binned = config_history_binned_guests(tree, &arena);
+    struct atl_map present = {0};
+    size_t count = 0;
+    struct config_guest_row *const *guests = config_status_guests(status, &count);
+    for (size_t i = 0; i < count; i++)
+        if (guests[i]->row.identity != NULL)
+            atl_map_put(&present, guests[i]->row.identity, guests[i], &arena);
+
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;) {
+        const struct config_guest_row *guest = atl_map_get(&present, entry->d_name);
+        const char *file = atl_arena_format(&arena, "%s/%s", path, entry->d_name);
+        if (guest != NULL)
+            (void)rename(file, guest_file_path(recorder, guest->row.vmid, &arena));
+        else if (atl_guest_identity_is_valid(entry->d_name) && !atl_list_has(&binned, entry->d_name))
+            (void)unlink(file);
+    }
+    (void)closedir(folder);
+    (void)rmdir(path); /* only if it is empty */
+}
+
+void config_recorder_forget_guest(struct config_recorder *recorder, uint32_t vmid, const char *identity)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *folder = deleted_folder_path(recorder, &arena);
+    (void)mkdir(folder, 0700); /* after a failure, the history is lost */
+    if (identity == NULL || rename(guest_file_path(recorder, vmid, &arena),
+                                   atl_arena_format(&arena, "%s/%s", folder, identity)) != 0)
+        remove_file(recorder, vmid);
     if (recorder->writer == NULL)
         return;
     recorder->deleted = atl_realloc(recorder->deleted, (recorder->deleted_count + 1) * sizeof vmid);
@@ -79,6 +131,8 @@ void config_recorder_tick(struct config_recorder *recorder, int64_t now_s)
     struct config_metrics *metrics = recorder->metrics;
     struct config_samples samples = {.status = config_view_status(metrics->config->view)};
     int64_t time_s = now_s - now_s % metrics->step_s;
+    if (recorder->writer == NULL) /* a writer removes the file of a guest that its batch lacks */
+        settle_deleted(recorder, samples.status);
     config_samples_accumulate(samples.status);
     bool has_full_step =
         atl_loop_now(metrics->config->loop) - recorder->started >= metrics->step_s * ATL_SECOND;

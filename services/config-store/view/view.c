@@ -92,13 +92,16 @@ static void update_guest(struct config_view *view, const struct config_guest_pat
     ATL_FREE_AT_EXIT char *plain =
         file != NULL ? atl_file_read(file->path, file->bytes, file->size, &warnings) : NULL;
     const struct config_tree *tree = config_store_tree(view->config->store);
+    const struct config_guest_row *gone =
+        file == NULL ? config_status_find_guest(view->status, guest->vmid) : NULL;
+    const char *identity = gone != NULL ? atl_arena_copy_text(&arena, gone->row.identity) : NULL;
     config_status_guest(view->status, guest, plain);
     if (file != NULL && config_status_identity(view->status, &(const struct config_guest){guest->vmid, file}))
         view->owners_changed |= view->has_owners;
     if (file != NULL || config_tree_guest(tree, guest->vmid) == NULL) /* otherwise the file has moved */
         config_faults_guest(view->faults, guest->vmid, &warnings);
     if (file == NULL && config_tree_guest(tree, guest->vmid) == NULL)
-        view->observer->guest_removed(view->config, guest->vmid);
+        view->observer->guest_removed(view->config, guest->vmid, identity);
     if (file == NULL)
         forget_empty_node(view, tree, guest->node);
 }

@@ -9,7 +9,7 @@
 /* The view reports each change after it has applied it. */
 struct config_view_observer {
     void (*file_changed)(struct config_service *config, const char *path, const struct config_file *file);
-    void (*guest_removed)(struct config_service *config, uint32_t vmid);
+    void (*guest_removed)(struct config_service *config, uint32_t vmid, const char *identity); /* or NULL */
     void (*committed)(struct config_service *config);
     void (*pushed)(struct config_service *config, const Atoll__Store__V1__PushRequest *push);
 };

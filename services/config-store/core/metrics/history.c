@@ -4,6 +4,9 @@
 #include <string.h>
 
 #include "pure/base/number.h"
+#include "pure/base/text.h"
+#include "pure/codec/guest_identity.h"
+#include "pure/guest/bin.h"
 
 void config_history_name(struct atl_buf *out, enum config_kind kind, const char *node, const char *storage,
                          uint32_t vmid)
@@ -77,6 +80,25 @@ bool config_history_parse_line(char *line, struct config_history_line *ret_line)
     }
     *ret_line = parsed;
     return true;
+}
+
+struct atl_list config_history_binned_guests(const struct config_tree *tree, struct atl_arena *arena)
+{
+    struct atl_list identities = {0};
+    for (size_t at = config_tree_seek(tree, ATL_BIN_FOLDER);
+         at < tree->count && atl_text_begins(tree->files[at]->path, ATL_BIN_FOLDER); at++) {
+        ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+        const struct config_file *file = tree->files[at];
+        const Atoll__Bin__V1__Record *record = atl_bin_read(file->path, file->bytes, file->size, &scratch);
+        const char *identity =
+            record != NULL && record->config.len > 0
+                ? atl_guest_identity_read(record->config.data, record->config.len, record->vmid, arena)
+                : NULL;
+        if (identity != NULL)
+            atl_list_append(&identities, identity, arena);
+    }
+    atl_list_sort(&identities);
+    return identities;
 }
 
 static ProtobufCMessage *new_message(const ProtobufCMessageDescriptor *descriptor, struct atl_arena *arena)

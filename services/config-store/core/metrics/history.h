@@ -9,6 +9,8 @@
 #define CONFIG_CORE_METRICS_HISTORY_H
 
 #include "core/metrics/sample.h"
+#include "core/tree/tree.h"
+#include "pure/access/acl.h"
 #include "pure/codec/contract.h"
 
 constexpr int CONFIG_HISTORY_NAME_MAX = 200;
@@ -36,6 +38,9 @@ bool config_history_parse_line(char *line, struct config_history_line *ret_line)
  */
 ProtobufCMessage *config_history_parse_rows(char *text, enum config_kind kind,
                                             const struct atl_message *reply, struct atl_arena *arena);
+
+/* Returns the identities of the guests in the bin, whose histories must be kept, in the arena. */
+struct atl_list config_history_binned_guests(const struct config_tree *tree, struct atl_arena *arena);
 
 /* Appends the bytes as a JSON string with one character for each byte. */
 void config_history_write_image(const char *bytes, size_t size, struct atl_buf *out);
