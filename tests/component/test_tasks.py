@@ -158,6 +158,28 @@ class Tasks(unittest.TestCase):
         for vmid in (972, 973):
             self.rest.wait(self.rest.delete(self.env.path("lxc", vmid)))
 
+    def test_the_tasks_of_one_second_are_listed_in_their_order(self) -> None:
+        started = []
+        for vmid in range(300, 312):
+            started.append(self.rest.post(self.env.path("qemu"), vmid=vmid, memory=64))
+            self.rest.wait(started[-1])
+
+        def listed(**page: int) -> list[str]:
+            return [row["upid"] for row in self.rest.get(self.env.path("tasks"), typefilter="qmcreate", **page)]
+        self.assertEqual(listed(limit=12), started[::-1])
+        self.assertEqual([listed(start=start, limit=1)[0] for start in range(12)], started[::-1])
+        for vmid in range(300, 312):
+            self.rest.wait(self.rest.delete(self.env.path("qemu", vmid)))
+
+    def test_a_running_container_gets_a_lease_of_its_new_network(self) -> None:
+        self.env.atoll("network", "create", "next", "10.20.0.0/24")
+        self.env.make_ct(320)
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(self.env.path("lxc/320"), force=1)))
+        wait_for_api("the first lease", 60, lambda: self.env.ct_address(320))
+        config = self.env.path("lxc/320/config")
+        self.rest.put(config, net0=self.rest.get(config)["net0"].replace("vmbr0", "next"))
+        wait_for_api("the new lease", 60, lambda: (self.env.ct_address(320) or "").startswith("10.20.0."))
+
     def test_a_token_has_its_own_tasks_and_its_user_has_all(self) -> None:
         path = self.env.path
         ann = self.user("ann@pve", "/vms/990", "PVEVMUser")

@@ -7,6 +7,7 @@
 #include "ct/ct.h"
 #include "ct/journal.h"
 #include "guest/task_ports.h"
+#include "tool/lxc.h"
 
 static enum atl_code describe_mount(struct compute_ct_task *worker, const struct compute_ct_plan *plan,
                                     const char *slot, Atoll__Lxc__V1__HotplugSpec *spec,
@@ -75,6 +76,38 @@ static bool begins_dhcp(const struct compute_ct_plug *change)
     return ip != NULL && strcmp(ip, "dhcp") == 0 && (old == NULL || strcmp(old, "dhcp") != 0);
 }
 
+/*
+ * Restarts the DHCP client of the interface $1, whichever of the usual ones the guest has. It does not wait
+ * for the lease, because the new network may have no server.
+ */
+static const char lease_script[] =
+    "PATH=/usr/sbin:/usr/bin:/sbin:/bin; exec </dev/null >/dev/null 2>&1\n"
+    "detach() { exec setsid sh -c \"{ $1; } &\" sh \"$2\"; }\n" /* our process group is killed at our end */
+    "for pid in $(pidof udhcpc); do\n"
+    "    tr '\\0' '\\n' </proc/$pid/cmdline | grep -Fqx -e \"$1\" -e \"-i$1\" &&\n"
+    "        detach 'kill -USR2 $1; sleep 1; kill -USR1 $1' $pid\n"
+    "done\n"
+    "if ifquery --state \"$1\"; then detach 'ifdown --force \"$1\"; ifup \"$1\"' \"$1\"; fi\n"
+    "if [ -d /run/NetworkManager ]; then exec nmcli --wait 0 device connect \"$1\"; fi\n"
+    "exec networkctl reconfigure \"$1\"\n";
+
+static void renew_lease(struct compute_ct_task *worker, const struct compute_ct_plug *change)
+{
+    const struct atl_lxc_attach attach = {
+        .lxc_path = worker->host.run_dir,
+        .name = atl_arena_format(&worker->arena, "%" PRIu32, worker->vmid),
+        .program = (const char *const[]){"/bin/sh", "-c", lease_script, "sh", change->new_net->name, NULL}};
+    struct atl_tool tool = atl_lxc_attach(&attach, &worker->arena);
+    tool.input = "";
+    tool.timeout = 10 * ATL_SECOND;
+    if (atl_tool_run(&tool, &worker->arena, NULL, NULL) == ATL_OK)
+        atl_task_log(worker->task, "%s: the guest asks the new network for a lease", change->name);
+    else
+        atl_task_warn(worker->task,
+                      "%s keeps its old address until you restart the container or its DHCP client",
+                      change->name);
+}
+
 /* Another request may have changed the file meanwhile. Its own task then applies the rest. */
 static enum atl_code record_change(struct compute_ct_task *worker, const char *name, const char *value,
                                    struct atl_error *err)
@@ -119,6 +152,8 @@ enum atl_code compute_ct_task_hotplug(struct atl_task *task, struct atl_error *e
                               atl_message_text(&atl_msg_lxc_v1_Config, &worker.doc.now->config->base,
                                                change->name, &worker.arena),
                               err));
+        if (compute_ct_plug_outdates_lease(change))
+            renew_lease(&worker, change);
     }
     return first.code != ATL_OK ? atl_fail(err, first.code, NULL, "%s", first.text) : ATL_OK;
 }

@@ -11,6 +11,7 @@
 #include "node/barrier.h"
 #include "node/push.h"
 #include "node/waits.h"
+#include "pure/base/array.h"
 #include "pure/base/reason.h"
 #include "pure/base/text.h"
 #include "task/request.h"
@@ -89,6 +90,40 @@ static Atoll__Task__V1__Summary *build_summary(const struct atl_task_info *info,
     return row;
 }
 
+/* The ids of tasks have only seconds, and random numbers. A task that still waits has no worker yet. */
+static int compare_workers(const void *a, const void *b)
+{
+    const struct atl_task_info *left = a;
+    const struct atl_task_info *right = b;
+    const bool left_waits = left->pid == 0 && left->state != ATL_TASK_STOPPED;
+    const bool right_waits = right->pid == 0 && right->state != ATL_TASK_STOPPED;
+    return ATL_COMPARE(right->parts.start, left->parts.start)
+               ?: ATL_COMPARE(right_waits, left_waits)
+               ?: ATL_COMPARE(right->pstart, left->pstart)
+               ?: ATL_COMPARE(right->pid, left->pid) ?: strcmp(right->upid, left->upid);
+}
+
+/* Lists a page, newest first. It sorts some tasks beyond both ends too, because an end may cut through a
+ * second. */
+static struct atl_task_info *list_page(const struct compute_agent *compute, struct atl_upid_filter filter,
+                                       struct atl_arena *arena, size_t *ret_count, size_t *ret_total)
+{
+    constexpr size_t MARGIN = 32;
+    const size_t before = filter.start < MARGIN ? filter.start : MARGIN;
+    const size_t limit = filter.limit;
+    struct atl_task_info *infos = NULL;
+    size_t count = 0;
+    filter.start -= before;
+    filter.limit += before + MARGIN;
+    atl_task_list(compute->reader, &filter, arena, &infos, &count, ret_total);
+    *ret_count = 0;
+    if (count <= before)
+        return NULL;
+    qsort(infos, count, sizeof *infos, compare_workers);
+    *ret_count = count - before < limit ? count - before : limit;
+    return infos + before;
+}
+
 static void handle_list(struct compute_agent *compute, struct atl_request *request,
                         const Atoll__Task__V1__ListRequest *in)
 {
@@ -114,10 +149,9 @@ static void handle_list(struct compute_agent *compute, struct atl_request *reque
         filter.id = atl_arena_format(arena, "%" PRIu32, in->vmid);
     if (!has_node_privilege(compute, request, audit))
         filter.only_user = atl_task_owner(request);
-    struct atl_task_info *infos = NULL;
     size_t count = 0;
     size_t total = 0;
-    atl_task_list(compute->reader, &filter, arena, &infos, &count, &total);
+    const struct atl_task_info *infos = list_page(compute, filter, arena, &count, &total);
     if (capped && filter.start + count < total)
         atl_request_warn(request, "the list is limited to %d tasks; use 'start' to get the rest", ROWS_MAX);
     auto reply = pb_task_list_reply();

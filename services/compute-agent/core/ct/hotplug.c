@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/ct/volume.h"
+#include "pure/base/text.h"
 
 constexpr int NETS_MAX = 32;
 
@@ -85,4 +86,13 @@ const struct compute_ct_plug *compute_ct_plan_hotplug(const struct compute_ct_do
     if (pending->hostname != NULL)
         plugs[count].name = "hostname";
     return plugs;
+}
+
+bool compute_ct_plug_outdates_lease(const struct compute_ct_plug *plug)
+{
+    const Atoll__Lxc__V1__Net *old = plug->old_net;
+    const Atoll__Lxc__V1__Net *net = plug->new_net;
+    return old != NULL && net != NULL && atl_text_is(old->ip, "dhcp") && atl_text_is(net->ip, "dhcp") &&
+           strcmp(old->name, net->name) == 0 &&
+           (strcmp(old->bridge ?: "", net->bridge ?: "") != 0 || old->tag != net->tag);
 }

@@ -14,4 +14,7 @@ struct compute_ct_plug {
 /* Lists the changes in the order of their application, in the document's arena. */
 const struct compute_ct_plug *compute_ct_plan_hotplug(const struct compute_ct_doc *doc);
 
+/* True if the change brings an interface to another network while the guest's DHCP client has a lease. */
+bool compute_ct_plug_outdates_lease(const struct compute_ct_plug *plug);
+
 #endif
