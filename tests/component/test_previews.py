@@ -418,6 +418,25 @@ class Answers(PreviewCase):
             self.assertEqual(codes(self.preview("DELETE", f"{kind}/{ID}", force=1), "lost"), ["state"])
             self.tearDown()
 
+    def test_a_restored_disk_is_in_the_backup_despite_its_new_name(self) -> None:
+        for kind, key in (("qemu", "scsi0"), ("lxc", "rootfs")):
+            self.make(kind)
+            saved = self.config(kind, ID)[key]
+            self.task(kind, vmid=ID, force=1, **restore_of(kind, self.save()))
+            self.assertNotEqual(self.config(kind, ID)[key], saved)
+            self.assertEqual(self.preview("DELETE", f"{kind}/{ID}")["lost"], [])
+            self.tearDown()
+
+    def test_a_replaced_container_keeps_its_ha_resource_and_the_image_decides(self) -> None:
+        self.make("lxc", entrypoint="/bin/sh", env="A=b")
+        self.rest.post("/cluster/ha/resources", sid=f"ct:{ID}", state="ignored", **{"local-disks": 1})
+        again = {"vmid": ID, "force": 1, "rootfs": "one:0.1", "ostemplate": self.volumes("local", content="vztmpl")[0]}
+        after = {item["name"]: item.get("after") for item in self.preview("POST", "lxc", **again)["changes"] if "name" in item}
+        self.assertEqual({after[name] for name in ("entrypoint", "env", "ostype")}, {"what the image decides"})
+        self.assertNotIn("WARN", self.task("lxc", **again))  # the included template is known
+        self.assertEqual(self.config("lxc", ID)["ostype"], "unmanaged")
+        self.assertEqual([row["sid"] for row in self.rest.get("/cluster/ha/resources")], [f"ct:{ID}"])
+
     def test_a_rollback_and_a_restore_name_the_firewall_first(self) -> None:
         for kind in ("qemu", "lxc"):
             self.make(kind)

@@ -361,7 +361,8 @@ enum atl_code compute_ct_preview_restore(struct atl_task *task, struct atl_error
         .table = table,
         .before = compute_reverts_texts(table, &old.now->config->base, &worker.arena),
         .after = compute_reverts_texts(table, &worker.doc.now->config->base, &worker.arena),
-        .replaces_volumes = true};
+        .replaces_volumes = true,
+        .is_from_template = !worker.spec->create->restore};
     return compute_preview_add_restore(&worker.guest, &loss, &reverts, worker.spec->firewall,
                                        worker.spec->create->start, err);
 }

@@ -284,7 +284,6 @@ static enum atl_code check_overwrite(struct create_op *create_op, struct atl_err
     struct compute_agent *compute = create_op->module->compute;
     const Atoll__Lxc__V1__Config *config = create_op->create.config;
     uint32_t vmid = create_op->create.vmid;
-    bool is_managed = false;
     struct compute_ct_doc doc;
     for (size_t i = 0; config != NULL && i < config->n_mp; i++) {
         const char *volume = config->mp[i]->value->volume;
@@ -297,7 +296,6 @@ static enum atl_code check_overwrite(struct create_op *create_op, struct atl_err
     ATL_TRY(atl_authorizer_require(
         compute->authorizer, atl_request_principal(create_op->request),
         atl_arena_format(atl_request_arena(create_op->request), "/vms/%" PRIu32, vmid), allocate, err));
-    ATL_TRY(compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err));
     ATL_TRY(compute_ct_load_doc(create_op->module, vmid, atl_request_arena(create_op->request), &doc, err));
     return compute_ct_check_replace(&doc, vmid, compute_ct_refresh_guest(create_op->module, vmid) != NULL,
                                     false, err);

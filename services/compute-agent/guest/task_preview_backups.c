@@ -4,6 +4,7 @@
 
 #include "atoll/backup/v1/config.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
+#include "core/bin/text.h"
 #include "core/ct/backup.h"
 #include "core/ct/slots.h"
 #include "core/vm/backup.h"
@@ -78,27 +79,42 @@ static void list_own_backups(struct backup_search *search)
         qsort((void *)search->items, search->count, sizeof(void *), compare_backup_ages);
 }
 
-static bool vm_backup_has(const char *config, const char *volid, struct atl_arena *arena)
+/*
+ * A restore or a move gives a volume another name, so the setting counts too. That does not hold if the saved
+ * volume was detached in favour of this one.
+ */
+static bool is_saved_as(const struct compute_guest_task *guest, const char *volid, const char *setting,
+                        const char *saved)
+{
+    const char *present = compute_bin_setting_of(guest->file.bytes, volid, guest->arena);
+    if (atl_text_is(present, setting))
+        return atl_volid_same(saved, volid) ||
+               !atl_text_begins(compute_bin_setting_of(guest->file.bytes, saved, guest->arena) ?: "",
+                                "unused");
+    return atl_volid_same(saved, volid);
+}
+
+static bool vm_backup_has(const struct compute_guest_task *guest, const char *config, const char *volid)
 {
     struct compute_file file;
-    if (compute_file_read(config, strlen(config), arena, &file, NULL) != ATL_OK)
+    if (compute_file_read(config, strlen(config), guest->arena, &file, NULL) != ATL_OK)
         return false;
-    for (const struct compute_disk *disk = compute_disks(file.main->config, arena); disk->name != NULL;
+    for (const struct compute_disk *disk = compute_disks(file.main->config, guest->arena); disk->name != NULL;
          disk++)
-        if (compute_backup_includes(disk) && atl_volid_same(disk->volid, volid))
+        if (compute_backup_includes(disk) && is_saved_as(guest, volid, disk->name, disk->volid))
             return true;
     return false;
 }
 
-static bool ct_backup_has(const char *config, const char *volid, struct atl_arena *arena)
+static bool ct_backup_has(const struct compute_guest_task *guest, const char *config, const char *volid)
 {
     struct compute_ct_doc doc;
-    if (compute_ct_doc_read(config, strlen(config), arena, &doc, NULL) != ATL_OK)
+    if (compute_ct_doc_read(config, strlen(config), guest->arena, &doc, NULL) != ATL_OK)
         return false;
-    for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(doc.now->config, arena);
+    for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(doc.now->config, guest->arena);
          slot->name != NULL; slot++) {
         const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(doc.now->config, slot->name);
-        if ((mp == NULL || mp->backup) && atl_volid_same(*slot->volume, volid))
+        if ((mp == NULL || mp->backup) && is_saved_as(guest, volid, slot->name, *slot->volume))
             return true;
     }
     return false;
@@ -130,8 +146,8 @@ struct compute_saved_guest compute_preview_search_backups(struct compute_guest_t
             continue;
         saved.time = saved.time ?: search.items[i]->ctime;
         for (size_t k = 0; k < count; k++) {
-            if (saved.times[k] != 0 || !(guest->kind == &compute_vm_kind ? vm_backup_has : ct_backup_has)(
-                                           config, volumes[k], guest->arena))
+            if (saved.times[k] != 0 ||
+                !(guest->kind == &compute_vm_kind ? vm_backup_has : ct_backup_has)(guest, config, volumes[k]))
                 continue;
             saved.times[k] = search.items[i]->ctime;
             found++;

@@ -12,6 +12,8 @@ struct compute_reverts {
     const struct atl_message *table; /* of the settings */
     struct atl_params before, after;
     bool replaces_volumes; /* so the settings of the disks always differ */
+    bool is_from_template; /* the template, which may be an OCI image, fills in some settings that `after`
+                              lacks */
 };
 
 /* Returns the settings as texts, in the arena. */
