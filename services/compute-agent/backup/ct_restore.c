@@ -151,9 +151,13 @@ static void avoid_twins(const struct restore_op *op, const struct compute_ct_res
                         Atoll__Lxc__V1__Config *config)
 {
     const Atoll__Lxc__V1__CreateRequest *given = restore->request;
-    compute_backup_avoid_twins(op->request, op->nics, compute_nics_of_ct(config, op->arena),
-                               compute_nics_of_ct(given->config, op->arena),
-                               given->has_unique && !given->unique);
+    const bool is_copy = compute_backup_avoid_twins(
+        op->request, op->nics, compute_nics_of_ct(config, op->arena),
+        compute_nics_of_ct(given->config, op->arena), given->has_unique && !given->unique);
+    if (is_copy && config->onboot && (given->config == NULL || !given->config->has_onboot)) {
+        config->has_onboot = config->onboot = false;
+        atl_request_warn(op->request, COMPUTE_COPY_STAYS_OFF);
+    }
     compute_ct_fill_macs(config, NULL, restore->random, restore->mac_prefix, op->arena);
 }
 

@@ -108,9 +108,10 @@ void compute_backup_search_twins(const struct compute_twin_search *search)
         list_next_files(atl_arena_copy(atl_request_arena(search->request), search, sizeof *search), NULL);
 }
 
-void compute_backup_avoid_twins(struct atl_request *request, struct compute_nics searched,
+bool compute_backup_avoid_twins(struct atl_request *request, struct compute_nics searched,
                                 struct compute_nics restored, struct compute_nics given, bool keeps_all)
 {
+    bool is_copy = false;
     for (struct compute_nic *nic = restored.items; nic < restored.items + restored.count; nic++) {
         const struct compute_nic_conflict conflict = compute_nic_find_conflict(searched, nic);
         const bool stays = keeps_all || compute_nics_find(given, nic->index) != NULL;
@@ -130,7 +131,9 @@ void compute_backup_avoid_twins(struct atl_request *request, struct compute_nics
         if (conflict.ip_holder != 0 && !stays)
             atl_request_warn(request, "%s",
                              compute_nic_disconnect(nic, conflict, atl_request_arena(request)));
+        is_copy |= !stays && (conflict.mac_holder != 0 || conflict.ip_holder != 0);
     }
+    return is_copy;
 }
 
 /* --- the identity --- */

@@ -31,9 +31,10 @@ void compute_backup_search_twins(const struct compute_twin_search *search);
 
 /*
  * Takes the addresses that the search has found away from the restored interfaces, and warns. given: the
- * interfaces of the request, which stay as they are. keeps_all: the request has unique=0.
+ * interfaces of the request, which stay as they are. keeps_all: the request has unique=0. Returns whether it
+ * has taken an address away, so that the guest is a copy beside its original.
  */
-void compute_backup_avoid_twins(struct atl_request *request, struct compute_nics searched,
+bool compute_backup_avoid_twins(struct atl_request *request, struct compute_nics searched,
                                 struct compute_nics restored, struct compute_nics given, bool keeps_all);
 
 /* True if the backup is of a guest that had this id in this cluster. */

@@ -164,6 +164,20 @@ static enum atl_code check_settings(struct restore_op *op, struct atl_error *err
     return ATL_OK;
 }
 
+static void avoid_vm_twins(const struct restore_op *op)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    const Atoll__Qemu__V1__Config *given = op->in->config;
+    Atoll__Qemu__V1__Config *config = op->plan.config;
+    const bool is_copy =
+        compute_backup_avoid_twins(op->request, op->nics, compute_nics_of_vm(config, arena),
+                                   compute_nics_of_vm(given, arena), op->in->has_unique && !op->in->unique);
+    if (is_copy && config->onboot && (given == NULL || !given->has_onboot)) {
+        config->has_onboot = config->onboot = false;
+        atl_request_warn(op->request, COMPUTE_COPY_STAYS_OFF);
+    }
+}
+
 /* libvirt does not run two guests with the same UUID. */
 static void avoid_uuid_conflict(const struct restore_op *op)
 {
@@ -303,9 +317,7 @@ static void on_twins_searched(void *user)
     op->plan.restore->identity = compute_backup_choose_identity(op->request, &restore);
     check_firewall(op);
     avoid_uuid_conflict(op);
-    compute_backup_avoid_twins(op->request, op->nics, compute_nics_of_vm(op->plan.config, arena),
-                               compute_nics_of_vm(op->in->config, arena),
-                               op->in->has_unique && !op->in->unique);
+    avoid_vm_twins(op);
     compute_vm_normalize_tags(op->qemu, op->plan.config, arena);
     compute_vm_fill_macs(op->qemu, op->plan.config, arena);
     start_task(op, place);

@@ -127,9 +127,13 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
     compute_ct_fill_macs(worker->doc.now->config, NULL, random, worker->spec->mac_prefix, &worker->arena);
     const struct compute_nics nics = compute_nics_of_ct(
         op->checked.now->config->template_ ? NULL : worker->doc.now->config, &worker->arena);
-    for (char **text = compute_nics_disconnect_clone(nics, op->source.vmid, &worker->arena); *text != NULL;
-         text++)
+    char **warnings = compute_nics_disconnect_clone(nics, op->source.vmid, &worker->arena);
+    for (char **text = warnings; *text != NULL; text++)
         atl_task_warn(worker->task, "%s", *text);
+    if (warnings[0] != NULL && worker->doc.now->config->onboot) {
+        worker->doc.now->config->has_onboot = worker->doc.now->config->onboot = false;
+        atl_task_warn(worker->task, COMPUTE_COPY_STAYS_OFF);
+    }
     if (op->request->snapname == NULL && !op->checked.now->config->template_)
         ATL_TRY(compute_ct_lock_shared(&worker->host, op->source.vmid, &op->source.lock_fd, err));
     return check_source(op, err);

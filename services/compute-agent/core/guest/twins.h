@@ -47,6 +47,9 @@ void compute_nics_compare(struct compute_nics nics, uint32_t vmid, const char *p
 struct compute_nic_conflict compute_nic_find_conflict(struct compute_nics compared,
                                                       const struct compute_nic *nic);
 
+/* The warning for a copy beside its original, which loses the setting. */
+#define COMPUTE_COPY_STAYS_OFF "onboot is left out, so that the copy does not start beside its original"
+
 /* Sets link_down, and returns the warning for the user. */
 char *compute_nic_disconnect(const struct compute_nic *nic, struct compute_nic_conflict conflict,
                              struct atl_arena *arena);

@@ -117,9 +117,13 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
     compute_fill_macs(config, random + 32, op->request->mac_prefix, &worker->arena);
     const struct compute_nics nics =
         compute_nics_of_vm(worker->file.main->config->template_ ? NULL : config, &worker->arena);
-    for (char **text = compute_nics_disconnect_clone(nics, worker->spec->vmid, &worker->arena); *text != NULL;
-         text++)
+    char **warnings = compute_nics_disconnect_clone(nics, worker->spec->vmid, &worker->arena);
+    for (char **text = warnings; *text != NULL; text++)
         atl_task_warn(worker->task, "%s", *text);
+    if (warnings[0] != NULL && config->onboot) {
+        config->has_onboot = config->onboot = false;
+        atl_task_warn(worker->task, COMPUTE_COPY_STAYS_OFF);
+    }
     config->name = op->request->name;
     config->display_name = op->request->display_name;
     if (op->request->description != NULL)
