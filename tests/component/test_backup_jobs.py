@@ -237,6 +237,16 @@ class BackupJobs(unittest.TestCase):
         self.assertNotIn("101", [phase[2] for phase in self.phases()])
         self.assertEqual(list(self.dump.glob("*.vma")), [])
 
+    def test_a_killed_task_takes_its_backup_along(self) -> None:
+        upid = self.start(vmid=CONTAINER, storage="backups", bwlimit=16)  # it would take minutes
+        spool = Path(self.env.node.state_dir, "tasks", "backup-agent", upid)
+        wait_for("the guest's backup", 60, (spool / "followed").exists)
+        self.env.run("kill", "-9", re.findall(r"(?m)^pid\W+(\d+)", (spool / "status").read_text())[-1])
+        self.assertRaisesRegex(TaskError, "interrupted", self.rest.wait, upid)
+        self.assertRaises(TaskError, self.rest.wait, (spool / "followed").read_text(), 30)
+        wait_for_api("the lock to go", 60, lambda: "lock" not in self.rest.get(self.env.path("lxc", CONTAINER, "config")))
+        self.assertEqual(list(self.dump.glob("*.tar*")), [])
+
     def tenant(self, name: str, vmid: int) -> Rest:
         self.rest.post("/access/users", userid=name, password="a good one")
         self.addCleanup(self.rest.delete, f"/access/users/{name}")

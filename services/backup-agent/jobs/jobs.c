@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/backup/v1/guest.atl.h"
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
+#include "atoll/task/v1/common.msg.h"
 #include "core/jobs/mail.h"
 #include "core/jobs/settings.h"
 #include "io/fs.h"
@@ -196,11 +198,38 @@ static void close_module(void *self)
     free(jobs);
 }
 
+static void on_orphan_stopped(const struct atl_reply *reply, void *)
+{
+    if (reply->code != ATL_OK)
+        atl_log(ATL_WARNING, "backup-not-stopped", "cannot stop the backup of a killed task: %s",
+                reply->error.text);
+}
+
+/* A killed task has failed, so its backup must not go on and appear later, without its notes and its log. */
+static void stop_orphan(const struct backup_jobs *jobs, const char *upid)
+{
+    ATL_FREE_AT_EXIT char *folder = atl_task_folder(jobs->reader, upid);
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/" BACKUP_FOLLOWED_NOTE, folder ?: "");
+    char followed[ATL_UPID_MAX];
+    struct atl_upid parts;
+    if (folder == NULL || atl_fs_read_text(path, followed, sizeof followed, NULL, NULL) != ATL_OK ||
+        atl_upid_from_text(followed, &parts, NULL) != ATL_OK)
+        return;
+    auto request = pb_task_task_ref();
+    request.upid = followed;
+    const struct atl_call_options options = {.node = strcmp(parts.node, jobs->agent->node) != 0 ? parts.node
+                                                                                                : NULL};
+    (void)atl_bus_call(jobs->agent->bus, &atl_rpc_backup_v1_GuestBackups_Stop, &request.base, &options,
+                       on_orphan_stopped, NULL);
+}
+
 static void on_task_changed(void *self, const struct atl_task_info *info)
 {
     const struct backup_jobs *jobs = self;
     if (info->state == ATL_TASK_STOPPED)
         backup_scheduler_wake(jobs->scheduler);
+    if (info->outcome == ATL_OUTCOME_INTERRUPTED)
+        stop_orphan(jobs, info->upid);
 }
 
 static const struct atl_task_type tasks[] = {{"vzdump", backup_task_vzdump},

@@ -26,6 +26,9 @@ struct backup_jobs {
     struct backup_scheduler *scheduler;
 };
 
+/* The note of a task that has the id of the last task of compute-agent that it has followed. */
+#define BACKUP_FOLLOWED_NOTE "followed"
+
 extern const struct backup_module backup_jobs_module;
 
 /* Errors: ATL_E_UNAVAILABLE the tree cache is not complete; ATL_E_STATE the file is not text. */

@@ -15,6 +15,7 @@
 #include "core/jobs/mail.h"
 #include "core/jobs/schedule.h"
 #include "core/jobs/settings.h"
+#include "jobs/jobs.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 #include "service/notify.h"
@@ -230,6 +231,8 @@ static enum atl_code follow_task(struct backup_run *run, const struct atl_rpc *r
     atl_ns answered = atl_clock_monotonic();
     const atl_ns grace_end = answered + SHUTDOWN_GRACE;
     request.upid = task->upid;
+    if (!is_stopping) /* a full disk must not prevent the backup */
+        (void)atl_task_write_note(run->task, BACKUP_FOLLOWED_NOTE, task->upid, NULL);
     enum atl_code code = ATL_OK;
     for (atl_ns pause = 5 * ATL_MS; !ended && atl_clock_monotonic() - answered < SILENCE_MAX;) {
         (void)atl_loop_wait(atl_task_loop(run->task), NULL, pause);

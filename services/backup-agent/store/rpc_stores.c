@@ -90,7 +90,7 @@ static void handle_update(struct backup_stores *stores, struct atl_request *requ
     backup_stores_answer(stores, request, draft, &error);
 }
 
-static void reply_with_store_preview(struct atl_request *request,
+static void reply_with_store_preview(const struct backup_stores *stores, struct atl_request *request,
                                      const Atoll__Datastore__V1__StoresFile *file, const char *store)
 {
     struct atl_preview preview = {.arena = atl_request_arena(request)};
@@ -98,12 +98,17 @@ static void reply_with_store_preview(struct atl_request *request,
     for (size_t i = 0; i < file->n_syncs; i++)
         if (strcmp(file->syncs[i]->store, store) == 0)
             atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "sync-job", file->syncs[i]->id);
+    const struct atl_list storages = backup_stores_find_storages(stores, store, false, preview.arena);
+    for (size_t i = 0; i < storages.count; i++)
+        atl_preview_add_named(
+            &preview, ATL_PREVIEW_CHANGES, "note",
+            atl_arena_format(preview.arena, "storage %s becomes inactive", storages.items[i]));
     atl_preview_add_named(&preview, ATL_PREVIEW_CHANGES, "content-stays", store);
     (void)atl_request_reply(request, &atl_preview_answer(&preview)->base);
 }
 
 static void handle_delete(struct backup_stores *stores, struct atl_request *request,
-                          const Atoll__Datastore__V1__StoreRequest *params)
+                          const Atoll__Datastore__V1__DeleteRequest *params)
 {
     Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, atl_request_arena(request));
     const Atoll__Datastore__V1__Store *store = backup_stores_need(draft, request, params->store);
@@ -112,9 +117,9 @@ static void handle_delete(struct backup_stores *stores, struct atl_request *requ
     struct atl_error error = {0};
     error.code = backup_s3_check_unused_store(draft, params->store, &error);
     if (error.code == ATL_OK)
-        error.code = backup_stores_check_no_job(stores, params->store, &error);
+        error.code = backup_stores_check_unused(stores, params->store, params->force, &error);
     if (atl_request_is_preview(request) && error.code == ATL_OK) {
-        reply_with_store_preview(request, draft, params->store);
+        reply_with_store_preview(stores, request, draft, params->store);
         return;
     }
     size_t kept = 0;

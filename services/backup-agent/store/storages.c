@@ -32,8 +32,8 @@ struct atl_list backup_stores_find_storages(const struct backup_stores *stores, 
     return names;
 }
 
-enum atl_code backup_stores_check_no_job(const struct backup_stores *stores, const char *store,
-                                         struct atl_error *err)
+enum atl_code backup_stores_check_unused(const struct backup_stores *stores, const char *store,
+                                         bool is_forced, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct atl_tree_cache *cache = stores->agent->tree_cache;
@@ -47,5 +47,11 @@ enum atl_code backup_stores_check_no_job(const struct backup_stores *stores, con
                 "job '%s' needs backup store '%s', through storage '%s'; change or delete the job first", job,
                 store, storages.items[i]);
     }
+    if (storages.count > 0 && !is_forced)
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("store-has-storages",
+                      "these storages use backup store '%s': %s; delete them first, or give force=1"),
+            store, atl_list_to_text(&storages, &arena));
     return ATL_OK;
 }

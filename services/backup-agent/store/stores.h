@@ -48,9 +48,9 @@ Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__Stor
 /* Lists the storages of the cluster that use the store. */
 struct atl_list backup_stores_find_storages(const struct backup_stores *stores, const char *store,
                                             bool only_without_key, struct atl_arena *arena);
-/* Errors: ATL_E_STATE a job uses one of these storages. */
-enum atl_code backup_stores_check_no_job(const struct backup_stores *stores, const char *store,
-                                         struct atl_error *err);
+/* Errors: ATL_E_STATE a job uses one of these storages, or, unless is_forced, there is such a storage. */
+enum atl_code backup_stores_check_unused(const struct backup_stores *stores, const char *store,
+                                         bool is_forced, struct atl_error *err);
 
 /* --- listener.c --- */
 
