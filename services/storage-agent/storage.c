@@ -299,5 +299,6 @@ void storage_stop(void *self)
     atl_cluster_close(&agent->cluster);
     if (agent->tree_cache != NULL)
         atl_tree_cache_close(&agent->tree_cache);
+    atl_arena_done(&agent->saved_names.arena);
     free(agent);
 }

@@ -13,6 +13,7 @@
 #include "core/uses.h"
 #include "drivers/driver.h"
 #include "io/pool.h"
+#include "pure/base/map.h"
 #include "service/cluster.h"
 #include "service/service.h"
 #include "task/task.h"
@@ -53,6 +54,10 @@ struct storage_agent {
     struct storage_sweeper *sweeper;
     struct storage_lister *lister;
     struct storage_bin_keeper *bin_keeper;
+    struct {
+        struct atl_map by_volid; /* "": the backup has no name */
+        struct atl_arena arena;
+    } saved_names; /* of guests, as their backups have them; see backup/rpc_inventory.c */
     struct atl_edits *edits;
     struct atl_timer *tidy_timer;
     struct atl_timer *scrub_timer;

@@ -2,6 +2,7 @@
 """One list has the backups of all storages by guest, and a deleted guest comes back from it."""
 import json
 import os
+import shlex
 import signal
 import time
 import unittest
@@ -66,7 +67,8 @@ class AllBackups(NodeCase):
         for job, vmids in (("alone", "100"), ("both", "100,101"), ("ended", "100,101")):
             self.rest.post("/cluster/backup", id=job, vmid=vmids, schedule="yearly", storage="dumps", comment="a&b")
         self.expect(100, ("till", "present", 2))
-        self.refused(500, "no deleted guest", self.bring_back, 100)
+        self.expect(101, (None, "present", 0))
+        self.refused(500, "guest 100 is not deleted", self.bring_back, 100)
 
         self.delete(100)
         self.rest.delete("/cluster/backup/ended")
@@ -171,6 +173,24 @@ class AllBackups(NodeCase):
             self.assertEqual([row["state"] for row in self.rest.get(BACKUPS, guest=500)], ["unknown"])
         finally:
             os.kill(server, signal.SIGCONT)
+
+    def test_the_guest_of_a_lost_node_comes_back_from_its_backup(self) -> None:
+        self.make_vm(600, "lost", "vault")
+        [volid] = self.volumes("vault", vmid=600)
+        own = f"nodes/{self.env.name}/qemu-server/600.conf"
+        text = self.atoll("store", "show", own).encode()
+        self.atoll("store", "transact", "--operation", f"kind=delete,path={own}",
+                   "--operation", f"kind=put,path=nodes/gone/qemu-server/600.conf,content={text.hex()}")
+        self.shell("rm -r /srv/disks/images/600")
+        self.refused(500, f"guest forget 600', and repeat this command to restore '{volid}'", self.bring_back, 600)
+        [finding] = [row for row in self.rest.get("/cluster/check")["findings"] if row["vmid"] == 600]
+        forget, restore = finding["commands"]
+        self.assertIn(volid, restore)
+        self.atoll(*shlex.split(forget)[1:])
+        self.expect(600, ("lost", "deleted", 1))  # no record has its name
+        self.assertEqual([row["name"] for row in self.rest.get(BACKUPS, guest=600)], ["lost"])
+        self.atoll(*shlex.split(restore)[1:])
+        self.assertEqual(self.config("qemu", 600)["name"], "lost")
 
     def test_thousands_of_backups(self) -> None:
         folder = os.path.join(self.env.node.state_dir, "many")

@@ -291,6 +291,37 @@ class Storage(unittest.TestCase):
         rows = self.env.rest.get("/cluster/check")["unlisted"]
         self.assertEqual([row["volid"] for row in rows if "191" in row["volid"]], [loose])
 
+    def test_the_check_leaves_out_the_disk_of_a_running_clone(self) -> None:
+        rest = self.env.rest
+        self.create(192, scsi0=f"disks:0,import-from={self.top}/disk.raw")
+        self.env.rest.post(self.env.path("storage/disks/content"), vmid=193, filename="vm-193-disk-7.raw", size="1M")
+        upid = rest.post(self.env.path("qemu/192/clone"), newid=193, full=1, format="qcow2", bwlimit=64)
+        self.assertNotIn("vm-193", str(rest.get("/cluster/check").get("unlisted")))
+        rest.wait(upid)
+        self.assertIn("vm-193-disk-7", str(rest.get("/cluster/check")["unlisted"]))
+
+    def test_a_storage_that_was_away_at_the_start_loses_its_leftovers_later(self) -> None:
+        env, real, disk = self.env, self.top / "real", f"{self.top}/late"
+        real.mkdir()
+        env.run("mount", "--mkdir", "--bind", str(real), disk)
+        self.addCleanup(env.run, "umount", "--lazy", disk)
+        env.rest.post("/storage", storage="late", type="dir", path=disk, content="images", is_mountpoint=1)
+        self.addCleanup(env.rest.delete, "/storage/late", force=1)
+        self.create(194, scsi0=f"disks:0,import-from={self.top}/disk.raw")
+        upid = env.rest.post(env.path("qemu/194/clone"), newid=195, full=1, storage="late", format="qcow2", bwlimit=32)
+        wait_for("the unfinished copy", 30, lambda: list(real.glob("images/195/.atoll-*")))
+        [leftover] = real.glob("images/195/.atoll-*")
+        env.run("umount", "--lazy", disk)
+        time.sleep(1)  # the name of the file has the second of its creation
+        env.wait_restarted(env.kill("storage-agent"), 60)
+        self.assertRaises(TaskError, env.rest.wait, upid)
+        in_use = real / f".atoll-{env.name}-{int(time.time()) + 1:x}0"  # as from a request of the new agent
+        in_use.touch()
+        self.assertTrue(leftover.exists())
+        env.run("mount", "--bind", str(real), disk)
+        wait_for("the leftover to go", 60, lambda: not leftover.exists())
+        self.assertTrue(in_use.exists())
+
     def test_the_check_finds_damage_and_its_commands_repair_it(self) -> None:
         self.shell("mkdir -p images/200 images/201 images/204; cp disk.raw images/201/vm-201-disk-0.raw;"
                    "cp disk.raw images/204/vm-204-disk-0.raw; gzip <disk.raw >disk.gz;"

@@ -162,13 +162,23 @@ static enum atl_code choose_guest(struct bring_op *op, const Atoll__Backup__V1__
                                   struct atl_error *err)
 {
     const Atoll__Backup__V1__InventoryRow *silent = NULL;
+    const Atoll__Backup__V1__InventoryRow *present = NULL;
     for (size_t i = 0; i < list->n_entry; i++) {
         const Atoll__Backup__V1__InventoryRow *row = list->entry[i];
         if (row->guest == NULL)
             silent = row;
-        else if (op->guest == NULL || (row->deleted ?: row->time) > (op->guest->deleted ?: op->guest->time))
+        else if (atl_text_is(row->state, "present") && row->volid != NULL)
+            present = row;
+        else if (atl_text_is(row->state, "deleted") &&
+                 (op->guest == NULL || (row->deleted ?: row->time) > (op->guest->deleted ?: op->guest->time)))
             op->guest = row;
     }
+    if (op->guest == NULL && present != NULL)
+        return atl_fail(err, ATL_E_STATE, "guest",
+                        "guest %" PRIu32
+                        " is not deleted; if its node is lost, remove the node, run 'atoll cluster "
+                        "guest forget %" PRIu32 "', and repeat this command to restore '%s'",
+                        present->vmid, present->vmid, present->volid);
     if (op->guest == NULL && silent != NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot look for the guest on storage '%s': %s",
                         silent->storage, silent->reason);
@@ -209,7 +219,6 @@ static void bring_guest_back(struct compute_agent *compute, struct atl_request *
     auto list = pb_backup_inventory_request();
     list.guest = in->guest;
     list.volid = in->volid;
-    pb_backup_inventory_request_set_deleted(&list, true);
     call_as_user(op, &atl_rpc_backup_v1_Inventory_ListGuests, &list.base, NULL, on_guests_listed);
 }
 

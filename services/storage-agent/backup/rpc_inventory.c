@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/backup/v1/config.msg.h"
 #include "atoll/backup/v1/inventory.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "backup/listing.h"
@@ -14,6 +15,9 @@
 #include "tree/bin.h"
 
 static const atl_ns source_wait = 20 * ATL_SECOND;
+static const atl_ns name_wait = 3 * ATL_SECOND;
+constexpr int NAME_READS_MAX = 8; /* for one request; the next request names further guests */
+constexpr int SAVED_NAMES_MAX = 10000;
 
 struct inventory_op { /* in the request's arena */
     struct storage_agent *agent;
@@ -24,6 +28,7 @@ struct inventory_op { /* in the request's arena */
     size_t count;
     size_t capacity;
     size_t waiting;
+    bool has_read_names;
 };
 
 /* A storage on one node, or a shared one. Of several nodes, the first good answer counts. */
@@ -40,6 +45,54 @@ struct source_call {
 static void add_tree_file(const char *path, const struct atl_file *file, void *inventory)
 {
     storage_inventory_add_file(inventory, path, file->bytes, file->size);
+}
+
+static void release_inventory(struct inventory_op *op);
+
+struct name_call {
+    struct inventory_op *op;
+    const Atoll__Backup__V1__InventoryRow *backup;
+};
+
+/* A backup never changes, so the agent remembers its name, and also that it cannot be read. */
+static void on_saved_config(const struct atl_reply *reply, void *user)
+{
+    const struct name_call *call = user;
+    auto names = &call->op->agent->saved_names;
+    const char *config =
+        reply->code == ATL_OK ? ((const Atoll__Backup__V1__ExtractConfigReply *)reply->output)->value : NULL;
+    if (names->by_volid.count >= SAVED_NAMES_MAX) {
+        atl_arena_done(&names->arena);
+        *names = (typeof(*names)){0};
+    }
+    const char *name =
+        config != NULL
+            ? atl_former_guest_from_file(call->backup->type, config, strlen(config), call->op->arena).name
+            : NULL;
+    if (reply->code != ATL_E_UNAVAILABLE && reply->code != ATL_E_DEADLINE && reply->code != ATL_E_LIMIT)
+        atl_map_put(&names->by_volid, atl_arena_strdup(&names->arena, call->backup->volid),
+                    atl_arena_strdup(&names->arena, name ?: ""), &names->arena);
+    release_inventory(call->op);
+}
+
+/* Returns true if the list must wait for the names in some backups. */
+static bool read_saved_names(struct inventory_op *op, struct storage_inventory *inventory)
+{
+    const Atoll__Backup__V1__InventoryRow *unread[NAME_READS_MAX];
+    op->waiting = storage_inventory_add_names(inventory, &op->agent->saved_names.by_volid, unread,
+                                              op->has_read_names ? 0 : NAME_READS_MAX);
+    op->has_read_names = true;
+    for (size_t i = 0; i < op->waiting; i++) {
+        auto request = pb_backup_extract_config_request();
+        request.node = unread[i]->node;
+        request.volume = unread[i]->volid;
+        const struct name_call call = {op, unread[i]};
+        const struct atl_call_options options = {
+            .deadline = name_wait, .node = strcmp(request.node, op->agent->node) != 0 ? request.node : NULL};
+        (void)atl_bus_call(op->agent->bus, &atl_rpc_backup_v1_BackupConfigs_ExtractConfig, &request.base,
+                           &options, on_saved_config, atl_arena_copy(op->arena, &call, sizeof call));
+    }
+    return op->waiting > 0;
 }
 
 static void release_inventory(struct inventory_op *op)
@@ -65,6 +118,8 @@ static void release_inventory(struct inventory_op *op)
         const struct atl_bin bin = atl_bin_from_cache(cache, op->arena);
         storage_inventory_add_bin(&inventory, &bin);
     }
+    if (read_saved_names(op, &inventory))
+        return;
     const Atoll__Backup__V1__InventoryList list =
         (lists_guests ? storage_inventory_guests : storage_inventory_backups)(&inventory);
     (void)atl_request_reply(op->request, &list.base);

@@ -35,7 +35,8 @@ struct guest_info {
     const char *best;   /* the other node that has most of its disks, at least one */
     size_t best_count;
     bool ha_resource;
-    const char *tie; /* why no other node may run it, besides its disks; or NULL */
+    const char *backup; /* of a guest of a removed node; or NULL */
+    const char *tie;    /* why no other node may run it, besides its disks; or NULL */
     const Atoll__Replication__V1__Record *replicas; /* or NULL */
 };
 
@@ -349,6 +350,26 @@ static const char *missing_disks(const struct storage_damage *damage, const stru
     return count > 0 ? text : "its disks";
 }
 
+bool storage_damage_needs_backups(const struct storage_damage *damage)
+{
+    for (size_t i = 0; i < damage->uses->guest_count; i++)
+        if (damage->guests[i].removed)
+            return true;
+    return false;
+}
+
+void storage_damage_add_backups(struct storage_damage *damage, const Atoll__Backup__V1__InventoryList *guests)
+{
+    for (size_t i = 0; i < damage->uses->guest_count; i++) {
+        for (size_t k = 0; damage->guests[i].removed && k < guests->n_entry; k++) {
+            const Atoll__Backup__V1__InventoryRow *row = guests->entry[k];
+            if (row->vmid == damage->uses->guests[i]->vmid && atl_text_is(row->state, "present") &&
+                row->volid != NULL && !atl_text_is(row->verification, "failed"))
+                damage->guests[i].backup = atl_arena_strdup(damage->arena, row->volid);
+        }
+    }
+}
+
 static void report_removed(struct storage_damage *damage, const struct storage_guest *guest)
 {
     struct atl_arena *arena = damage->arena;
@@ -369,14 +390,21 @@ static void report_removed(struct storage_damage *damage, const struct storage_g
             best, missing);
         return;
     }
-    finding->remedy = atl_arena_format(arena,
-                                       "No node that answered has %s. To keep the guest, copy its disks to a "
-                                       "node and check again. Otherwise delete its configuration.",
-                                       missing);
+    const char *backup = damage->guests[guest->index].backup;
+    finding->remedy = atl_arena_format(
+        arena,
+        "No node that answered has %s. To keep the guest, copy its disks to a node and check again. "
+        "Otherwise "
+        "delete its configuration%s.",
+        missing,
+        backup != NULL ? atl_arena_format(arena, ", and restore its newest backup, %s", backup) : "");
     if (damage->guests[guest->index].ha_resource)
         add_command(finding, atl_arena_format(arena, "atoll ha resource delete %s:%u",
                                               guest->container ? "ct" : "vm", guest->vmid));
     add_command(finding, atl_arena_format(arena, "atoll cluster guest forget %u", guest->vmid));
+    if (backup != NULL)
+        add_command(finding, atl_arena_format(arena, "atoll backup guest restore %u --volid %s", guest->vmid,
+                                              storage_shell_word(backup, arena)));
 }
 
 static void report_missing(struct storage_damage *damage, const struct use_info *info)

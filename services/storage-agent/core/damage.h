@@ -5,6 +5,7 @@
 #ifndef STORAGE_CORE_DAMAGE_H
 #define STORAGE_CORE_DAMAGE_H
 
+#include "atoll/backup/v1/inventory.pb-c.h"
 #include "atoll/cluster/v1/check.pb-c.h"
 #include "atoll/guest/v1/repairs.pb-c.h"
 #include "core/uses.h"
@@ -37,6 +38,12 @@ Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct stor
 /* Copies the reply, which has one entry for each volume of the query. node is borrowed. */
 void storage_damage_add_reply(struct storage_damage *damage, enum storage_round round, const char *node,
                               const Atoll__Cluster__V1__InspectReply *reply);
+
+/* True if a guest has lost its node. Then storage_damage_add_backups() improves the advice. */
+bool storage_damage_needs_backups(const struct storage_damage *damage);
+/* Copies the newest good backup of each such guest, from the list of guests with their backups. */
+void storage_damage_add_backups(struct storage_damage *damage,
+                                const Atoll__Backup__V1__InventoryList *guests);
 
 /* Copies the operations that a node has not settled yet. node is borrowed. */
 void storage_damage_add_unfinished(struct storage_damage *damage, const char *node,

@@ -26,6 +26,7 @@ struct inventory_guest {
     Atoll__Backup__V1__InventoryRow facts;
     bool is_wanted;
     bool is_visible; /* also without Datastore.Allocate */
+    bool is_listed;  /* also without a backup */
     const Atoll__Backup__V1__InventoryRow *newest;
     uint32_t backups;
     uint64_t size_bytes;
@@ -301,6 +302,32 @@ void storage_inventory_add_bin(struct storage_inventory *inventory, const struct
     }
 }
 
+size_t storage_inventory_add_names(struct storage_inventory *inventory, const struct atl_map *names,
+                                   const Atoll__Backup__V1__InventoryRow **ret_unread, size_t max)
+{
+    struct atl_map named = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < inventory->guests.count; i++) {
+        struct inventory_guest *guest = inventory->guests.items[i].value;
+        if (guest->newest == NULL || guest->facts.name != NULL || !atl_text_is(guest->facts.state, "deleted"))
+            continue;
+        const char *name = atl_map_get(names, guest->newest->volid);
+        if (name == NULL && count < max)
+            ret_unread[count++] = guest->newest;
+        if (name == NULL || name[0] == '\0')
+            continue;
+        pb_backup_inventory_row_copy_name(&guest->facts, inventory->arena, name);
+        atl_map_put(&named, guest->facts.guest, guest, inventory->arena);
+    }
+    for (size_t i = 0; named.count > 0 && i < inventory->count; i++) {
+        Atoll__Backup__V1__InventoryRow *row = inventory->items[i];
+        const struct inventory_guest *guest = atl_map_get(&named, row->guest);
+        if (guest != NULL && row->guest == guest->facts.guest) /* without identities, two keys can be equal */
+            row->name = guest->facts.name;
+    }
+    return count;
+}
+
 /* --- the lists --- */
 
 static int order_by_age(const void *a, const void *b)
@@ -349,8 +376,22 @@ static Atoll__Backup__V1__InventoryRow *sum_up_guest(const struct inventory_gues
     return row;
 }
 
+/* Without a row for each guest that has no backup, the list would look complete. */
+static void add_present_guests(struct storage_inventory *inventory)
+{
+    const Atoll__Backup__V1__InventoryRequest *request = inventory->request;
+    for (size_t i = 0; !request->deleted && request->volid == NULL && i < inventory->ids.count; i++) {
+        const struct inventory_id *id = inventory->ids.items[i].value;
+        if (id->type != NULL && (request->guest == NULL || strtoul(request->guest, NULL, 10) == id->vmid)) {
+            struct inventory_guest *guest = require_guest(inventory, id, NULL);
+            guest->is_listed = guest->is_visible;
+        }
+    }
+}
+
 Atoll__Backup__V1__InventoryList storage_inventory_guests(struct storage_inventory *inventory)
 {
+    add_present_guests(inventory);
     auto list = pb_backup_inventory_list();
     size_t capacity = 0;
     for (size_t i = 0; i < inventory->count; i++)
@@ -358,7 +399,7 @@ Atoll__Backup__V1__InventoryList storage_inventory_guests(struct storage_invento
             pb_backup_inventory_list_add_entry(&list, inventory->arena, &capacity, inventory->items[i]);
     for (size_t i = 0; i < inventory->guests.count; i++) {
         const struct inventory_guest *guest = inventory->guests.items[i].value;
-        if (guest->is_wanted && (guest->newest != NULL || guest->facts.bin != NULL))
+        if (guest->is_wanted && (guest->newest != NULL || guest->facts.bin != NULL || guest->is_listed))
             pb_backup_inventory_list_add_entry(&list, inventory->arena, &capacity,
                                                sum_up_guest(guest, inventory->arena));
     }

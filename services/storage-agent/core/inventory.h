@@ -50,6 +50,14 @@ void storage_inventory_add_source(struct storage_inventory *inventory,
                                   const struct storage_inventory_source *source);
 void storage_inventory_add_bin(struct storage_inventory *inventory, const struct atl_bin *bin);
 
+/*
+ * Names the deleted guests that no record names. `names` has the name in each backup that was read, or "", by
+ * volume id. Fills `ret_unread` with at most `max` backups that would name further guests, and returns their
+ * count.
+ */
+size_t storage_inventory_add_names(struct storage_inventory *inventory, const struct atl_map *names,
+                                   const Atoll__Backup__V1__InventoryRow **ret_unread, size_t max);
+
 /* Both lists begin with the storages that have not answered. */
 Atoll__Backup__V1__InventoryList storage_inventory_backups(struct storage_inventory *inventory);
 Atoll__Backup__V1__InventoryList storage_inventory_guests(struct storage_inventory *inventory);

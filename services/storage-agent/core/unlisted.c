@@ -8,6 +8,7 @@
 #include "core/plan.h"
 #include "pure/base/array.h"
 #include "pure/storage/replica_record.h"
+#include "pure/storage/volid.h"
 
 constexpr int UNLISTED_MAX = 1000;
 
@@ -22,6 +23,17 @@ static const char *key_of(const struct storage_uses *uses, const char *node, con
         return NULL;
     return atl_arena_format(uses->arena, "%s %s", storage->shared ? "" : node,
                             storage_volume_path(storage, &volume, uses->arena));
+}
+
+/* Stands for all volumes of a guest. */
+static const char *key_of_owner(uint32_t vmid, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%" PRIu32, vmid);
+}
+
+static bool has_key(const struct storage_unlisted *unlisted, const char *key)
+{
+    return bsearch(&key, unlisted->keys, unlisted->key_count, sizeof key, atl_compare_texts) != NULL;
 }
 
 static void add_key(struct storage_unlisted *unlisted, const char *key)
@@ -52,6 +64,9 @@ static void index_uses(struct storage_unlisted *unlisted)
         if (use->parent != NULL)
             add_key(unlisted, atl_arena_format(uses->arena, "%s %s", node, use->parent));
     }
+    for (size_t i = 0; i < uses->guest_count; i++)
+        if (uses->guests[i]->gets_volumes)
+            add_key(unlisted, key_of_owner(uses->guests[i]->vmid, uses->arena));
     add_key(unlisted, ""); /* the array must exist */
     qsort(unlisted->keys, unlisted->key_count, sizeof *unlisted->keys, atl_compare_texts);
     unlisted->is_sorted = true;
@@ -65,8 +80,8 @@ void storage_unlisted_add(struct storage_unlisted *unlisted, const char *node,
         index_uses(unlisted);
     for (size_t i = 0; i < reply->n_disk; i++) {
         const char *key = key_of(unlisted->uses, node, reply->disk[i]);
-        if (key == NULL ||
-            bsearch(&key, unlisted->keys, unlisted->key_count, sizeof key, atl_compare_texts) != NULL)
+        if (key == NULL || has_key(unlisted, key) ||
+            has_key(unlisted, key_of_owner(atl_volid_owner(reply->disk[i]), arena)))
             continue;
         auto volume = pb_cluster_unlisted_volume_new(arena);
         pb_cluster_unlisted_volume_copy_node(volume, arena, node);

@@ -79,8 +79,13 @@ void storage_uses_read(struct storage_uses *uses, const char *path, const void *
                                     .first_use = uses->count};
     ATL_APPEND(uses->arena, uses->guests, uses->guest_count, &uses->guest_capacity, guest);
     const struct atl_guest_file file = atl_guest_file_read(bytes, size, uses->arena);
-    for (size_t i = 0; i < file.count; i++)
-        read_line(uses, guest, &file.items[i]);
+    for (size_t i = 0; i < file.count; i++) {
+        static const char *const filling[] = {"create", "clone", "restore", "disk", "migrate"};
+        const struct atl_guest_line *line = &file.items[i];
+        guest->gets_volumes |= line->section[0] == '\0' && strcmp(line->key, "lock") == 0 &&
+                               ATL_TEXTS_HAVE(filling, ATL_COUNT(filling), line->value);
+        read_line(uses, guest, line);
+    }
     guest->use_count = uses->count - guest->first_use;
 }
 

@@ -7,6 +7,7 @@
 struct storage_guest {
     uint32_t vmid;
     bool container;
+    bool gets_volumes; /* its lock is that of a task that names new volumes only at its end */
     const char *node;
     const char *file; /* its path in the tree */
     size_t index;     /* in storage_uses.guests */

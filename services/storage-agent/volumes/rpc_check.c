@@ -1,6 +1,7 @@
 /* GET /cluster/check: queries all nodes about the guests' volumes; core/damage.h evaluates the replies. */
 #include <string.h>
 
+#include "atoll/backup/v1/inventory.msg.h"
 #include "atoll/cluster/v1/check.msg.h"
 #include "atoll/guest/v1/repairs.msg.h"
 #include "bus/handlers.h"
@@ -194,10 +195,36 @@ static void on_unfinished_reply(const struct atl_reply *reply, void *user)
         query_references(check);
 }
 
+static void on_backups_reply(const struct atl_reply *reply, void *user)
+{
+    struct check *check = user;
+    if (reply->code == ATL_OK)
+        storage_damage_add_backups(check->damage, (const void *)reply->output);
+    else
+        storage_damage_unchecked(
+            check->damage, check->agent->node,
+            atl_arena_format(check->uses.arena, "cannot list the backups: %s", reply->error.text));
+    if (--check->open_calls == 0)
+        query_references(check);
+}
+
+/* The caller learns only of the backups that the caller may list. */
+static void query_backups(struct check *check)
+{
+    const Atoll__Backup__V1__InventoryRequest request = pb_backup_inventory_request();
+    struct atl_call_options options = {.deadline = atl_request_remaining(check->request) / 2};
+    options.assertion = atl_request_assertion(check->request, &options.assertion_size);
+    check->open_calls++;
+    (void)atl_bus_call(check->agent->bus, &atl_rpc_backup_v1_Inventory_ListGuests, &request.base, &options,
+                       on_backups_reply, check);
+}
+
 static void query_unfinished(struct check *check)
 {
     const Atoll__Guest__V1__ListUnfinishedRequest request = pb_guest_list_unfinished_request();
     check->open_calls = check->peer_count;
+    if (storage_damage_needs_backups(check->damage))
+        query_backups(check);
     for (size_t i = 0; i < check->peer_count; i++)
         (void)atl_bus_call(check->agent->bus, &atl_rpc_guest_v1_Repairs_ListUnfinished, &request.base,
                            &(const struct atl_call_options){.node = i > 0 ? check->peers[i].node : NULL},
