@@ -17,7 +17,7 @@
 #define USER "atoll-storage"
 #define CAPABILITIES                                                                                         \
     "-all,+chown,+dac_override,+fowner,+fsetid,+setfcap,+sys_admin,+sys_chroot,+mknod,+setuid,+setgid,+"     \
-    "kill,+sys_ptrace"
+    "kill,+sys_ptrace,+linux_immutable"
 
 constexpr int HELPERS_MAX = 512;
 

@@ -204,6 +204,7 @@ class BackupDefaults(NodeCase):
                                                 **{"prune-backups": "keep-last=1"}))
         self.task("backup-stores/vault/prune", **{"prune-backups": "keep-last=1"})
         self.assertEqual(self.volumes("vault", vmid=110), [good, damaged])
+        self.assertEqual(self.volumes("vault", vmid=110, latest=1), [good])
         self.delete("qemu", 110)
         time.sleep(1)
         finish_task(self.rest, self.rest.post("/cluster/backup-info/guests/110/restore"))
@@ -304,8 +305,8 @@ class BackupDefaults(NodeCase):
             self.assertEqual((self.config(kind, vmid), self.shell(f"sha256sum {files[vmid]}")), before)
 
     def test_a_copy_beside_its_original_gets_no_traffic_of_it(self) -> None:
-        self.make_container(180, net0="name=eth0,bridge=vmbr0,ip=192.0.2.7/24")
-        self.make_vm(185, net0="virtio,bridge=vmbr0", ipconfig0="ip=192.0.2.8/24")
+        self.make_container(180, onboot=1, net0="name=eth0,bridge=vmbr0,ip=192.0.2.7/24")
+        self.make_vm(185, onboot=1, net0="virtio,bridge=vmbr0", ipconfig0="ip=192.0.2.8/24")
         for kind, vmid, source in (("lxc", 180, {"restore": 1}), ("qemu", 185, {})):
             original, volid = self.config(kind, vmid)["net0"], self.save(vmid, "dumps")
             [mac] = re.findall(r"(?:\w\w:){5}\w\w", original)
@@ -317,9 +318,11 @@ class BackupDefaults(NodeCase):
             for copy in (vmid + 1, vmid + 2):
                 self.assertNotIn(mac, self.config(kind, copy)["net0"])
                 self.assertIn("link_down=1", self.config(kind, copy)["net0"])
+                self.assertNotIn("onboot", self.config(kind, copy))
             self.restore(vmid + 3, volid, unique=0)
             self.restore(vmid, volid, force=1)
             self.assertEqual([self.config(kind, one)["net0"] for one in (vmid, vmid + 3)], [original, original])
+            self.assertEqual(self.config(kind, vmid)["onboot"], 1)
 
     def test_a_guest_from_the_bin_does_not_take_an_address_back(self) -> None:
         self.rest.put("/cluster/options", bin=3)
@@ -348,7 +351,26 @@ class BackupDefaults(NodeCase):
             self.addCleanup(self.rest.delete, f"/cluster/backup/to-{storage}")
         self.refused(400, "job 'to-dumps'", self.rest.put, "/storage/dumps", content="iso")
         self.rest.put("/storage/dumps", content="iso,backup")
-        self.refused(500, "job 'to-vault'", self.rest.delete, self.env.path("backup-stores/vault"))
+        self.refused(500, "job 'to-vault'", self.rest.delete, self.env.path("backup-stores/vault"), force=1)
+
+    def test_a_storage_keeps_its_store(self) -> None:
+        path = self.env.path("backup-stores/shelf")
+        self.atoll("datastore", "create", "shelf", f"{self.state}/shelf", "--storage", "onshelf")
+        self.addCleanup(self.rest.delete, "/storage/onshelf", force=1)
+        self.assertIn("onshelf", self.rest.delete(path, preview=1)["refusals"][0]["text"])
+        self.refused(500, "onshelf", self.rest.delete, path)
+        self.assertIn("storage onshelf becomes inactive", str(self.rest.delete(path, force=1, preview=1)["changes"]))
+        self.rest.delete(path, force=1)
+
+    def test_a_folder_volume_goes_with_its_locked_files(self) -> None:
+        self.make_container(210, rootfs="local:0", unprivileged=0)
+        root = self.volume_of("lxc", 210, "rootfs")
+        self.assertNotIn("used", self.rest.get(self.env.path("storage/local/content"), vmid=210)[0])
+        self.assertNotIn("0 B", self.atoll("storage", "volume", "list", "local", "--vmid", "210", "--output", "table"))
+        self.shell(f"cd {root}; mkdir locked; touch locked/file log; chattr +i locked/file locked .; chattr +a log")
+        self.addCleanup(self.shell, f"chattr -R -f -i -a {os.path.dirname(root)} || true")
+        self.delete("lxc", 210)
+        self.shell(f"test ! -e {os.path.dirname(root)}")
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@
 #include "pure/base/array.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
+#include "pure/formats/json_read.h"
 #include "pure/formats/letters.h"
 
 constexpr int COLUMNS_MAX = 96;
@@ -284,6 +285,13 @@ static void show_verification(json_object *row)
         (void)json_object_object_add(row, "verification", json_object_get(state));
 }
 
+/* The API gives a folder without a limit the size 0, which would read as empty. */
+static void hide_missing_limit(json_object *row)
+{
+    if (strcmp(atl_json_text(row, "format"), "subvol") == 0 && atl_json_number(row, "size") == 0)
+        json_object_object_del(row, "size");
+}
+
 /* The status of a failed task is its error message, which the column may cut to a harmless word. */
 static void mark_failure(json_object *row, const char *name)
 {
@@ -355,6 +363,7 @@ static void print_list(json_object *list, const struct atl_message *message,
         }
         show_exact_status(row);
         show_verification(row);
+        hide_missing_limit(row);
         mark_failed_tasks(row);
         measure_row(&table, row);
     }

@@ -3,6 +3,7 @@
 
 #include "atoll/storage/v1/storage.msg.h"
 #include "health/checks.h"
+#include "pure/base/text.h"
 
 #define ARRIVALS "guest-arrivals" /* lines "ID TIME": when this node first saw the guest */
 
@@ -28,10 +29,12 @@ static enum atl_code list_protected(struct atl_oneshot *call, int64_t since, str
             continue;
         }
         const Atoll__Storage__V1__ListContentReply *backups = output;
-        for (size_t k = 0; k < backups->n_entry; k++)
-            if (backups->entry[k]->ctime >= since)
-                atl_list_append(ids, atl_arena_format(call->arena, "%" PRIu32, backups->entry[k]->vmid),
-                                call->arena);
+        for (size_t k = 0; k < backups->n_entry; k++) {
+            const Atoll__Storage__V1__ContentRow *row = backups->entry[k];
+            if (row->ctime >= since &&
+                (row->verification == NULL || !atl_text_is(row->verification->state, "failed")))
+                atl_list_append(ids, atl_arena_format(call->arena, "%" PRIu32, row->vmid), call->arena);
+        }
     }
     atl_list_sort(ids);
     return ATL_OK;

@@ -274,7 +274,9 @@ static bool add_row(const struct storage_volume *volume, const struct storage_in
     const bool shows_file = shown == STORAGE_IMPORT && info->file_bytes > 0;
     pb_storage_content_row_set_size(row, (int64_t)(shows_file ? info->file_bytes : info->size_bytes));
     pb_storage_content_row_set_ctime(row, info->ctime);
-    row->has_used = volume->vmid != 0 && shown != STORAGE_BACKUP;
+    /* Only a walk through all files could tell the use of a plain folder. */
+    row->has_used = volume->vmid != 0 && shown != STORAGE_BACKUP &&
+                    (volume->format != STORAGE_SUBVOL || info->used_bytes > 0);
     row->used = (int64_t)info->used_bytes;
     row->has_vmid = volume->vmid != 0;
     row->vmid = volume->vmid;
@@ -309,12 +311,20 @@ static int by_volid(const void *a, const void *b)
     return strcmp((*left)->volid, (*right)->volid);
 }
 
+static bool is_damaged_backup(const Atoll__Storage__V1__ContentRow *row)
+{
+    return row->verification != NULL && atl_text_is(row->verification->state, "failed");
+}
+
+/* A good backup comes before a damaged one of any age. */
 static int by_guest_and_age(const void *a, const void *b)
 {
     const Atoll__Storage__V1__ContentRow *left = *(Atoll__Storage__V1__ContentRow *const *)a;
     const Atoll__Storage__V1__ContentRow *right = *(Atoll__Storage__V1__ContentRow *const *)b;
     if (left->vmid != right->vmid)
         return left->vmid < right->vmid ? -1 : 1;
+    if (is_damaged_backup(left) != is_damaged_backup(right))
+        return is_damaged_backup(left) ? 1 : -1;
     return left->ctime != right->ctime ? (left->ctime > right->ctime ? -1 : 1) : by_volid(a, b);
 }
 

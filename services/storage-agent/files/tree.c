@@ -3,9 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -47,6 +50,35 @@ void files_temporary_name(char *name, size_t size)
 }
 
 /*
+ * Clears the flags immutable and append-only, which a privileged container can set. Returns whether the file
+ * or folder had one. Keeps errno.
+ */
+static bool unlock_entry(int folder, const char *name)
+{
+    constexpr int LOCKS = FS_IMMUTABLE_FL | FS_APPEND_FL;
+    const int cause = errno;
+    struct stat st;
+    int flags = 0;
+    const bool has_flags = files_stat(folder, name, &st) == 0 && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode));
+    const int fd =
+        has_flags ? files_openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0) : -1;
+    const bool is_unlocked = fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & LOCKS) != 0 &&
+                             ioctl(fd, FS_IOC_SETFLAGS, &(int){flags & ~LOCKS}) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    errno = cause;
+    return is_unlocked;
+}
+
+/* A locked folder fails with EPERM here too, so it is unlocked before it is moved or entered. */
+static int unlink_even_locked(int folder, const char *name)
+{
+    const int result = files_unlinkat(folder, name, 0);
+    return result < 0 && errno == EPERM && unlock_entry(folder, name) ? files_unlinkat(folder, name, 0)
+                                                                      : result;
+}
+
+/*
  * Empties one folder of the heap, a flat temporary folder: deletes files and moves subfolders into the heap
  * under a number. Any depth thus needs two descriptors per thread, and no name is resolved twice.
  */
@@ -62,7 +94,7 @@ static enum atl_code empty_folder(int heap, const char *name, atomic_uint *next,
         char number[16];
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        if (files_unlinkat(fd, entry->d_name, 0) == 0 || errno == ENOENT)
+        if (unlink_even_locked(fd, entry->d_name) == 0 || errno == ENOENT)
             continue;
         if (errno != EISDIR && errno != EPERM) {
             code = files_fail(err, "cannot remove", entry->d_name);
@@ -141,7 +173,7 @@ static enum atl_code remove_by_heap(int fd, const char *name, const char *heap_n
 /* Removes a file or an empty folder; a folder with content is opened instead. A mount point is an error. */
 static enum atl_code remove_or_open(int fd, const char *name, int *ret_child, struct atl_error *err)
 {
-    if (files_unlinkat(fd, name, 0) == 0 || errno == ENOENT)
+    if (unlink_even_locked(fd, name) == 0 || errno == ENOENT)
         return ATL_OK;
     if ((errno == EISDIR || errno == EPERM) && files_unlinkat(fd, name, AT_REMOVEDIR) == 0)
         return ATL_OK;
@@ -189,6 +221,7 @@ enum atl_code files_remove_tree(int fd, const char *name, struct atl_error *err)
         return files_ask_for_code(&call, err);
     char heap_name[STORAGE_ID_MAX + 64];
     files_temporary_name(heap_name, sizeof heap_name);
+    (void)unlock_entry(fd, name);
     enum atl_code code = remove_by_heap(fd, name, heap_name, err);
     if (code != ATL_E_LIMIT)
         return code;
