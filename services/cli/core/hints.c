@@ -6,13 +6,14 @@
 #include "pure/base/reason.h"
 
 /* The node repairs an interrupted operation by itself, and needs the lock until then. */
-#define WAIT_FOR_LOCK                                                                                        \
-    "wait for its task (atoll task list) or its repair (atoll cluster check); only if it has neither: "
+#define WAIT_FOR_LOCK(noun)                                                                                  \
+    ("wait for its task (atoll task list) or its repair (atoll cluster check); only if it has neither: "     \
+     "atoll " noun " unlock VMID")
 
 static const char *const hints[ATL_REASONS] = {
-    [ATL_REASON_VM_IS_LOCKED] = WAIT_FOR_LOCK "atoll vm unlock VMID",
-    [ATL_REASON_CT_IS_LOCKED] = WAIT_FOR_LOCK "atoll ct unlock VMID",
-    [ATL_REASON_GUEST_MIGRATES] = WAIT_FOR_LOCK "atoll vm|ct unlock VMID",
+    [ATL_REASON_VM_IS_LOCKED] = WAIT_FOR_LOCK("vm"),
+    [ATL_REASON_CT_IS_LOCKED] = WAIT_FOR_LOCK("ct"),
+    [ATL_REASON_GUEST_MIGRATES] = WAIT_FOR_LOCK("vm|ct"),
     [ATL_REASON_GUEST_IS_IMPORTED] = "to remove the imported guests instead, run: atoll import cancel",
     [ATL_REASON_GUEST_IS_STANDBY] =
         "the guest belongs to another site; bring it back with its plan: atoll recovery return|move PLAN",

@@ -24,7 +24,6 @@
 #include "task/wait.h"
 
 constexpr int SALT_BYTES = 16;
-constexpr int ROOTFS_GIB = 4;
 constexpr int VOLUMES_MAX = 257;
 
 struct create_op {
