@@ -86,6 +86,10 @@ class Pam(unittest.TestCase):
         second = log_in("second horse 2")
         wait_for("the end of the first session", 10, lambda: has_ended(first))
         self.assertFalse(has_ended(second))
+        second = log_in(second.put("/access/password", userid=f"{USER}@pam", password="third horse 3",
+                                   **{"confirmation-password": "second horse 2", "keep-login": 1}))
+        log_in("third horse 3")  # it waits for the comparison of /etc/shadow
+        self.assertFalse(has_ended(second))
         env.node.stop_and_wait("config-store", lambda _: None)
         env.run("passwd", "--lock", USER)
         env.node.control("atoll-config-store", "u")
