@@ -62,10 +62,11 @@ struct atl_guard {
     void *self;
     /*
      * Checks the assertion (which may be empty) and rpc->perm against the input, and sets user and token.
+     * It may fill in the only pool of the caller.
      * Returns ATL_E_CONFLICT if the cache is older than the assertion. The request then waits, as it does for
      * min_revision, and the bus calls admit again.
      */
-    enum atl_code (*admit)(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+    enum atl_code (*admit)(void *self, const struct atl_rpc *rpc, ProtobufCMessage *input,
                            const uint8_t *assertion, size_t assertion_size, struct atl_arena *arena,
                            struct atl_principal *principal, struct atl_error *err);
     /* The cache's revision. Requests with a higher min_revision wait for atl_bus_retry_waiting(). */

@@ -188,7 +188,7 @@ struct atl_request {
     struct atl_request *previous;
     const struct atl_bus_method *method;
     struct atl_arena *arena; /* holds this struct too */
-    const ProtobufCMessage *input;
+    ProtobufCMessage *input;
     const atl_bus_header *header;
     struct atl_principal principal;
     atl_ns deadline; /* monotonic */

@@ -79,7 +79,7 @@ static inline void reply_with_user(struct atl_request *request, const ProtobufCM
 }
 
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */
-static inline enum atl_code admit(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *,
+static inline enum atl_code admit(void *self, const struct atl_rpc *rpc, ProtobufCMessage *,
                                   const uint8_t *assertion, size_t size, struct atl_arena *arena,
                                   struct atl_principal *principal, struct atl_error *err)
 {

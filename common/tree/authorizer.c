@@ -9,6 +9,7 @@
 #include "atoll/store/v1/identity.pb-c.h"
 #include "io/loop.h"
 #include "pure/access/assertion.h"
+#include "pure/access/only_choice.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 #include "pure/codec/guest_identity.h"
@@ -398,7 +399,7 @@ static enum atl_code check_for_good(const struct atl_rpc *rpc, const ProtobufCMe
 }
 
 /* NOLINTNEXTLINE(readability-function-size): the callback's signature is fixed */
-static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, ProtobufCMessage *input,
                                        const uint8_t *assertion, size_t assertion_size,
                                        struct atl_arena *arena, struct atl_principal *principal,
                                        struct atl_error *err)
@@ -416,7 +417,7 @@ static enum atl_code authorize_request(void *self, const struct atl_rpc *rpc, co
         return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (API tokens may not call this)");
     if (rpc->perm == NULL && is_listed(rpc->callers, principal->service))
         return ATL_OK; /* an internal method that a listed service calls for a user */
-    ATL_TRY(atl_perm_check(rpc->perm, rpc->input, input, subject, arena, err));
+    ATL_TRY(atl_perm_check_with_pool(rpc, input, subject, arena, err));
     return check_for_good(rpc, input, principal->service, subject, arena, err);
 }
 

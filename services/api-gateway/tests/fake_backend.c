@@ -63,9 +63,9 @@ struct backend {
 /* --- authentication --- */
 
 /* NOLINTNEXTLINE(readability-function-size): the interface fixes the parameters */
-static enum atl_code admit(void *, const struct atl_rpc *rpc, const ProtobufCMessage *,
-                           const uint8_t *assertion, size_t assertion_size, struct atl_arena *arena,
-                           struct atl_principal *principal, struct atl_error *err)
+static enum atl_code admit(void *, const struct atl_rpc *rpc, ProtobufCMessage *, const uint8_t *assertion,
+                           size_t assertion_size, struct atl_arena *arena, struct atl_principal *principal,
+                           struct atl_error *err)
 {
     if (rpc->perm != NULL && rpc->perm->world)
         return ATL_OK;

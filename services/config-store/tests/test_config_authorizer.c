@@ -143,7 +143,7 @@ static ProtobufCMessage *new_input(const struct atl_rpc *rpc, struct atl_arena *
 static enum atl_code call(struct caller caller, const struct atl_rpc *rpc)
 {
     struct atl_arena scratch ATL_ARENA_AT_EXIT = {0};
-    const ProtobufCMessage *input = new_input(rpc, &scratch);
+    ProtobufCMessage *input = new_input(rpc, &scratch);
     const struct atl_guard guard = atl_authorizer_guard(authorizer);
     struct atl_principal principal = {.service = "api-gateway"};
     return guard.admit(guard.self, rpc, input, caller.assertion, caller.size, &scratch, &principal, &err);
@@ -272,6 +272,7 @@ static const char *const table[][2] = {
     {"GET /nodes/{node}/lxc/{vmid}@(|/status|/snapshot/{snapname})", USERS},
     {"GET /access/@(users/{userid}|groups/{groupid})", "PVE@(Admin|UserAdmin|Auditor|SysAdmin)"},
     {"* /access/@(users|groups|password)*", "PVE@(Admin|UserAdmin)"},
+    {"POST /access/tenants", "PVEAdmin"},
     {"GET /pools*", "PVE@(Admin|Auditor|PoolAdmin|PoolUser)"},
     {"* /pools*", "PVE@(Admin|PoolAdmin)"},
     {"GET /nodes/{node}/qemu/{vmid}?(/agent|/status)", USERS},
