@@ -300,7 +300,7 @@ class Objects(UndoCase):
         self.atoll(*words, "--yes", "--preview-digest", preview["digest"])
         self.assertEqual([self.state(), self.accounts()], before)
         self.assertEqual((self.read(100), self.volumes("saved")), ({5}, [backup]))
-        self.assertIn("no action", self.atoll(*words, code=1))
+        self.assertIn("no action", self.atoll(*words, code=5))
 
     def test_a_killed_undo_goes_on_where_it_has_stopped(self) -> None:
         self.rest.post("/access/users", userid="eve@pve")

@@ -141,6 +141,7 @@ enum atl_code config_reversal_add_entry(struct config_reversal *plan, const stru
                                                               : "created-again";
     struct config_step *step = config_reversal_add(plan, effect, NULL, code, rank_of(entry));
     step->call.stored = stored;
+    step->call.awaited = plan->awaited;
     step->ends_plan = true; /* its digest is that of the file as it is now */
     if (step->item.after != NULL)
         step->item.after = describe_reversal(entry, plan->arena);

@@ -45,7 +45,8 @@ struct config_reversal {
         size_t count;
         size_t capacity;
     } steps;
-    struct atl_list gone; /* what does not return */
+    struct atl_list gone;    /* what does not return */
+    struct atl_list awaited; /* the volumes that its steps bring back from the bin */
     struct config_effects effects;
 };
 

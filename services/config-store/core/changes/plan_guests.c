@@ -263,18 +263,19 @@ enum atl_code config_reversal_whole_guests(struct config_reversal *plan, bool *r
 /* --- the settings and the disks of a guest that stays --- */
 
 /* Returns the name that a volume has after its return from the bin, or NULL if the bin has not kept it. */
-static const char *find_kept_volume(const struct config_reversal *plan, const char *volid)
+static const char *find_kept_volume(struct config_reversal *plan, const char *volid)
 {
     for (size_t i = 0; i < plan->effects.count; i++) {
         const struct config_effect *effect = plan->effects.items[i];
         const Atoll__Changes__V1__Entry *deposit = deposit_of(plan, effect);
         const char *name = deposit != NULL ? config_entry_value(deposit, "name") : NULL;
-        if (name != NULL && atl_volid_same(name, volid))
-            return (effect->end != NULL
-                        ? config_entry_value(effect->end,
-                                             atl_arena_format(plan->arena, CONFIG_BIN_PLACE "%s", name))
-                        : NULL)
+        if (name == NULL || !atl_volid_same(name, volid))
+            continue;
+        if (effect->end != NULL)
+            return config_entry_value(effect->end, atl_arena_format(plan->arena, CONFIG_BIN_PLACE "%s", name))
                        ?: volid;
+        atl_list_add(&plan->awaited, volid, plan->arena);
+        return volid;
     }
     return NULL;
 }
@@ -287,8 +288,7 @@ static const char *volume_in(const struct config_reversal *plan, const struct co
 }
 
 /* Gives the old values the names that their volumes have now, and lists these volumes. */
-static struct atl_list rename_former_volumes(const struct config_reversal *plan,
-                                             const struct config_effect *effect)
+static struct atl_list rename_former_volumes(struct config_reversal *plan, const struct config_effect *effect)
 {
     const Atoll__Changes__V1__Entry *entry = effect->stored->entry;
     struct atl_list volumes = {};

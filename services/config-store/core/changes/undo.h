@@ -9,6 +9,7 @@
 struct config_undo {
     const Atoll__Changes__V1__Stored *stored;
     struct atl_arena *arena;
+    struct atl_list awaited; /* volumes that return from the bin first, perhaps under other names */
 
     const struct atl_rpc *rpc;
     const char *node; /* that answers; NULL: any */

@@ -46,7 +46,7 @@ static enum atl_code check_disk(const struct guest_undo *guest, const Atoll__Cha
                         ATL_CODED("undo-disk-resized", "cannot undo the change: the disk %s was resized"),
                         volume);
 
-    for (size_t i = 0; i < guest->now->values.count; i++) {
+    for (size_t i = 0; !atl_list_has(&undo->awaited, volume) && i < guest->now->values.count; i++) {
         const char *other = guest->now->values.items[i].key;
         if (!atl_text_begins(other, "unused") &&
             ATL_FIND_POINTER(entry->difference, entry->n_difference, key, other) == NULL &&
