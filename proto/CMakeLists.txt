@@ -27,7 +27,7 @@ set(STAGE ${CMAKE_BINARY_DIR}/gen-stage)
 file(MAKE_DIRECTORY ${STAGE})
 add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${GEN}/contract.json
   ${GEN}/marks.atl.c ${GEN}/marks.json ${GEN}/reference.json ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.api.json
-  ${GEN}/web/storage-types.json ${GEN}/web/thresholds.json ${GEN}/workers.atl.c ${GEN}/workers.atl.h
+  ${GEN}/web/rights.json ${GEN}/web/storage-types.json ${GEN}/web/thresholds.json ${GEN}/workers.atl.c ${GEN}/workers.atl.h
   COMMAND ${PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} -I/usr/include --plugin=protoc-gen-atoll=${plugin}
           --atoll_out=${STAGE} ${protos}
   COMMAND ${CMAKE_COMMAND} -DFROM=${STAGE} -DTO=${GEN} -P ${CMAKE_SOURCE_DIR}/tools/cmake/CopyChanged.cmake

@@ -114,6 +114,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.network": (WEB, "tests/web/test_network.py"),
     "web.node_network": (WEB + "pages/node/node-network", SDN + "host/"),
     "web.places": (WEB, "tests/support/page_rules.js", "tests/web/test_places.py"),
+    "web.rights": (WEB, "proto/", "tools/contract/web.py", "tests/support/press_controls.js", "tests/web/test_rights.py"),
     "web.kubernetes": (WEB + "pages/fleet/", "proto/atoll/kubernetes/",
                        "tests/web/test_kubernetes.py"),
     "web.sites": (WEB, "proto/atoll/site/", "proto/atoll/recovery/", "tests/web/test_sites.py"),

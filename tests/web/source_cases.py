@@ -7,6 +7,7 @@ from support.paths import BUILD, TOP
 
 SOURCE = pathlib.Path(TOP, "services", "web")
 PAGE = pathlib.Path(BUILD, "web")
+PRIVILEGE = re.compile(r"['`](Sys|VM|Datastore|SDN|Pool|User|Group|Realm|Permissions|Mapping)\.")
 COLOUR = re.compile(r"[:\s,(](#[0-9a-fA-F]{3,8}|(rgba?|hsla?|oklch)\(.*|white|black|red|green|blue|gr[ae]y)\s*[;,)]")
 
 
@@ -27,6 +28,11 @@ class Sources(unittest.TestCase):
             impure = re.search(rf"from '{outside}(?!gen/)|\bfetch\(|\b(document|window|localStorage)\.\w|Date\.now",
                                path.read_text(encoding="utf-8"))
             self.assertIsNone(impure, path)
+
+    def test_no_control_names_a_privilege(self) -> None:
+        found = {str(path.relative_to(SOURCE)) for path in SOURCE.rglob("*.ts*")
+                 if path.parent.name != "tests" and PRIVILEGE.search(path.read_text(encoding="utf-8"))}
+        self.assertEqual(found, {"core/handler-rules.ts", "core/rights.ts"})
 
     def test_sizes_are_within_their_budgets(self) -> None:
         first = re.findall(r'"/(assets/[^"]+)"', (PAGE / "index.html").read_text(encoding="utf-8"))

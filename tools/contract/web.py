@@ -98,6 +98,22 @@ def forms(methods: dict[str, Any]) -> Json:
     return {"methods": described, "parts": parts}
 
 
+def rule_of(perm: Any) -> Json:
+    """Describes a permission for core/rights.ts of the page. The empty rule holds for everybody who is logged in."""
+    found = {"path": perm.path, "any": list(perm.any), "all": list(perm.all), "when": list(perm.when),
+             "self": getattr(perm, "self"), "code": perm.code,
+             **{word: [rule_of(part) for part in getattr(perm, word)] for word in ("or", "and")}}
+    return {key: item for key, item in found.items() if item}
+
+
+def rights(methods: dict[str, Any]) -> list[Json]:
+    """Returns each distinct permission once, with the methods that need it."""
+    by_rule: dict[str, list[str]] = {}
+    for name, method in methods.items():
+        by_rule.setdefault(json.dumps(rule_of(method.rest.perm)), []).append(name)
+    return [{"rule": json.loads(rule), "methods": names} for rule, names in by_rule.items()]
+
+
 def storage_types() -> list[Json]:
     return [{"name": row["name"], "kind": row["kind"].removeprefix("ATL_STORAGE_").lower(),
              "contents": row["contents"].split(","),
@@ -112,4 +128,5 @@ def files(contract: Any) -> Iterator[tuple[str, str]]:
     yield "web/storage-types.json", json.dumps(storage_types(), separators=(",", ":")) + "\n"
     yield "web/thresholds.json", json.dumps(tables.thresholds(), separators=(",", ":")) + "\n"
     yield "web/methods.json", json.dumps(list(methods), indent=0) + "\n"
+    yield "web/rights.json", json.dumps(rights(methods), separators=(",", ":")) + "\n"
     yield "web/forms.api.json", json.dumps(forms(methods), separators=(",", ":")) + "\n"

@@ -1,6 +1,8 @@
 // The table of actions on guests. The list, the tree and the page of a guest all show it.
 import { computed } from '@preact/signals';
+import type { Params } from '../core/request';
 import { placeOf, stateOf, type Guest } from '../core/resource';
+import { SOME } from '../core/rights';
 import { atSite } from '../core/site';
 import type { IconName } from '../ui/icon';
 import type { MenuItem } from '../ui/menu';
@@ -9,7 +11,7 @@ import { t as common } from '../texts/common';
 import { t } from '../texts/guest-actions';
 import type { Power } from './guest-power';
 import { store } from './resources';
-import { isDesktopUser, lacks, seesNodes } from './rights';
+import { callOn, isDesktopUser, lacks, seesNodes, type GuestMethod } from './rights';
 import { go, path as shownPath } from './router';
 import { currentSite } from './site';
 import { findSite, hasSites, isAtollAt, isLimitedAt, siteReader } from './sites';
@@ -18,12 +20,9 @@ export interface GuestAction {
     name: string;
     icon: IconName;
     label: () => string;
-    /** The privilege that the user needs on the guest. */
-    privilege: string;
-    /** A second privilege on the guest. */
-    secondPrivilege?: string;
-    /** The user needs the privilege on this path instead. */
-    path?: string;
+    /** The method that it calls, and the parameters on which the permission depends. */
+    method: GuestMethod;
+    params?: (guest: Guest) => Params;
     /** Tells whether the action fits the guest's state. Without it, the action always fits. */
     applies?: (guest: Guest) => boolean;
     /** The action also takes a selection. Otherwise run() gets exactly one guest. */
@@ -37,7 +36,8 @@ export interface GuestAction {
 function power(verb: Power, icon: IconName, applies: (guest: Guest) => boolean): GuestAction {
     const run = (guests: Guest[]) =>
         import('./guest-power').then(({ setPower }) => setPower(verb, guests), notifyStalePage);
-    return { name: verb, icon, label: () => t(verb), privilege: 'VM.PowerMgmt', applies, many: true, run };
+    const method = `POST ~/status/${verb === 'hibernate' ? 'suspend' : verb}` as const;
+    return { name: verb, icon, label: () => t(verb), method, applies, many: true, run };
 }
 
 /** Returns a run() that loads its code on first use. */
@@ -68,7 +68,7 @@ const powerActions: GuestAction[] = [
     power('suspend', 'pause', runs),
     {
         ...power('hibernate', 'moon', (guest) => runsVm(guest) && !isLimitedAt(guest.site)),
-        secondPrivilege: 'VM.Config.Disk',
+        params: () => ({ todisk: 1 }),
     },
     power('reset', 'restart', runsVm),
     power('stop', 'stop', isUp),
@@ -84,21 +84,21 @@ export function powerNames(): string[] {
 const groups: GuestAction[][] = [
     powerActions,
     [
-        { name: 'console', icon: 'terminal', label: () => common('console'), privilege: 'VM.Console', applies: isUp, run: ([guest]) => go(`${placeOf(guest)}/console`) },
-        { name: 'check', icon: 'check', label: () => t('check'), privilege: 'VM.PowerMgmt', applies: (guest) => isReal(guest) && isAtollAt(guest.site), run: ([guest]) => openPanelOf(guest, 'check') },
-        { name: 'snapshot', icon: 'snapshot', label: () => t('snapshot'), privilege: 'VM.Snapshot', many: true, applies: isReal, run: later(() => import('../pages/guests/guests-snapshot')) },
-        { name: 'backup', icon: 'storage', label: () => t('backup'), privilege: 'VM.Backup', many: true, inSite: true, run: later(() => import('../pages/guests/guests-backup')) },
-        { name: 'clone', icon: 'plus', label: () => t('clone'), privilege: 'VM.Clone', run: ([guest]) => openPanelOf(guest, 'clone') },
-        { name: 'template', icon: 'template', label: () => t('template'), privilege: 'VM.Allocate', applies: (guest) => guest.status === 'stopped' && !guest.template, run: later(() => import('../pages/guest/guest-template')) },
+        { name: 'console', icon: 'terminal', label: () => common('console'), method: 'POST ~/vncproxy', applies: isUp, run: ([guest]) => go(`${placeOf(guest)}/console`) },
+        { name: 'check', icon: 'check', label: () => t('check'), method: 'POST ~/check', applies: (guest) => isReal(guest) && isAtollAt(guest.site), run: ([guest]) => openPanelOf(guest, 'check') },
+        { name: 'snapshot', icon: 'snapshot', label: () => t('snapshot'), method: 'POST ~/snapshot', many: true, applies: isReal, run: later(() => import('../pages/guests/guests-snapshot')) },
+        { name: 'backup', icon: 'storage', label: () => t('backup'), method: 'POST /nodes/{node}/vzdump', many: true, inSite: true, run: later(() => import('../pages/guests/guests-backup')) },
+        { name: 'clone', icon: 'plus', label: () => t('clone'), method: 'POST ~/clone', run: ([guest]) => openPanelOf(guest, 'clone') },
+        { name: 'template', icon: 'template', label: () => t('template'), method: 'POST ~/template', applies: (guest) => guest.status === 'stopped' && !guest.template, run: later(() => import('../pages/guest/guest-template')) },
     ],
     [
-        { name: 'migrate', icon: 'move', label: () => t('migrate'), privilege: 'VM.Migrate', many: true, inSite: true, applies: hasOtherNodes, run: later(() => import('../pages/guests/guests-migrate')) },
-        { name: 'move', icon: 'globe', label: () => t('move'), privilege: 'VM.Migrate', applies: () => hasSites.value, run: ([guest]) => openPanelOf(guest, 'move') },
-        { name: 'remote', icon: 'globe', label: () => t('remote'), privilege: 'VM.Migrate', run: ([guest]) => openPanelOf(guest, 'remote') },
-        { name: 'ha', icon: 'datacenter', label: () => t('ha'), privilege: 'Sys.Console', path: '/', many: true, inSite: true, applies: (guest) => isReal(guest) && seesNodes(), run: later(() => import('../pages/guests/guests-ha')) },
-        { name: 'tag', icon: 'tag', label: () => t('tag'), privilege: 'VM.Config.Options', many: true, run: later(() => import('../pages/guests/guests-tag')) },
-        { name: 'unlock', icon: 'lock', label: () => t('unlock'), privilege: 'Sys.Modify', path: '/', applies: (guest) => Boolean(guest.lock) && guest.lock !== 'import', run: later(() => import('../pages/guest/guest-unlock')) },
-        { name: 'delete', icon: 'trash', label: () => common('delete'), privilege: 'VM.Allocate', many: true, inSite: true, destroys: true, run: later(() => import('../pages/guest/guest-delete')) },
+        { name: 'migrate', icon: 'move', label: () => t('migrate'), method: 'POST ~/migrate', many: true, inSite: true, applies: hasOtherNodes, run: later(() => import('../pages/guests/guests-migrate')) },
+        { name: 'move', icon: 'globe', label: () => t('move'), method: 'POST /cluster/sites/move', applies: () => hasSites.value, run: ([guest]) => openPanelOf(guest, 'move') },
+        { name: 'remote', icon: 'globe', label: () => t('remote'), method: 'POST ~/remote_migrate', run: ([guest]) => openPanelOf(guest, 'remote') },
+        { name: 'ha', icon: 'datacenter', label: () => t('ha'), method: 'POST /cluster/ha/resources', many: true, inSite: true, applies: (guest) => isReal(guest) && seesNodes(), run: later(() => import('../pages/guests/guests-ha')) },
+        { name: 'tag', icon: 'tag', label: () => t('tag'), method: 'PUT ~/config', params: () => ({ tags: SOME }), many: true, run: later(() => import('../pages/guests/guests-tag')) },
+        { name: 'unlock', icon: 'lock', label: () => t('unlock'), method: 'PUT ~/config', params: () => ({ delete: 'lock' }), applies: (guest) => Boolean(guest.lock) && guest.lock !== 'import', run: later(() => import('../pages/guest/guest-unlock')) },
+        { name: 'delete', icon: 'trash', label: () => common('delete'), method: 'DELETE ~', params: ({ status }) => ({ force: status === 'stopped' ? undefined : 1 }), many: true, inSite: true, destroys: true, run: later(() => import('../pages/guest/guest-delete')) },
     ],
 ];
 
@@ -113,15 +113,12 @@ export function openPanelOf(guest: Guest, action: string): void {
 }
 
 /** Like lacks(), for a guest of any site. Nothing can be done at a site that is away. */
-export function refusalFor(
-    { site, vmid }: Guest,
-    privilege: string,
-    path = `/vms/${vmid}`,
-): string | undefined {
+export function refusalFor(guest: Guest, method: GuestMethod, params?: Params): string | undefined {
     const reader = siteReader.value;
+    const call = callOn(guest, method, params);
     return (
-        reader?.describeAbsence(site ?? currentSite) ??
-        (site ? reader?.lacksAt(site, path, privilege) : lacks(path, privilege))
+        reader?.describeAbsence(guest.site ?? currentSite) ??
+        (guest.site ? reader?.lacksAt(guest.site, ...call) : lacks(...call))
     );
 }
 
@@ -136,26 +133,12 @@ function handOver(name: string, guests: Guest[]): void {
  */
 export function guestMenu(guests: Guest[], names?: string[]): (MenuItem & { name: string })[] {
     return guestActions.flatMap(
-        ({
-            name,
-            icon,
-            label,
-            privilege,
-            secondPrivilege,
-            path,
-            applies,
-            many,
-            inSite,
-            destroys,
-            group,
-            run,
-        }) => {
+        ({ name, icon, label, method, params, applies, many, inSite, destroys, group, run }) => {
             if ((names && !names.includes(name)) || (guests.length > 1 && !many)) return [];
             const fitting = applies ? guests.filter(applies) : guests;
             if (!fitting.length) return [];
             const [first] = fitting;
-            const refuse = (guest: Guest) =>
-                refusalFor(guest, privilege, path) ?? (secondPrivilege && refusalFor(guest, secondPrivilege));
+            const refuse = (guest: Guest) => refusalFor(guest, method, params?.(guest));
             const isMixed = inSite && fitting.some(({ site }) => site !== first.site);
             const refusal = isMixed ? t('oneSite') : fitting.every(refuse) ? refuse(first) : undefined;
             const begin = () => void (inSite && first.site ? handOver(name, fitting) : run(fitting));

@@ -69,10 +69,10 @@ async function runAtSites(run: Run, guests: Guest[], { verb }: BulkAction): Prom
 /** Reports like runForGuests(). */
 export async function runOnServer(action: BulkAction, guests: Guest[]): Promise<Guest[]> {
     const run = beginRun(action.label, guests);
-    const privilege = action.verb === 'migrate' ? 'VM.Migrate' : 'VM.PowerMgmt';
+    const method = `POST /cluster/bulk-action/guest/${action.verb}` as const;
     const allowed: Guest[] = [];
     for (const item of guests) {
-        const error = refusalFor(item, privilege); // one such guest would fail the whole request
+        const error = refusalFor(item, method); // one such guest would fail the whole request
         if (error) run.failures.push({ item, error });
         else allowed.push(item);
     }

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { runEach } from '../core/bulk';
 import type { Resource } from '../core/resource';
+import { EVERY } from '../core/rights';
 import { call } from './api';
 import { store } from './resources';
 import { may } from './rights';
@@ -46,7 +47,7 @@ export async function readLastBackups(): Promise<LastBackups> {
         ))
             times.set(vmid, Math.max(ctime, times.get(vmid) ?? 0));
     });
-    const seesAll = may('/storage', 'Datastore.Allocate');
+    const seesAll = may('GET /storage/{storage}', { storage: EVERY });
     return (lastBackups.value = { times, complete: seesAll && !failures.length });
 }
 

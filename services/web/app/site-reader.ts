@@ -1,13 +1,15 @@
 // Polls the resources and tasks of the other sites, and the user's rights there.
 import { signal } from '@preact/signals';
+import type { Params } from '../core/request';
 import type { ResourceRow } from '../core/resource';
-import { allows, type Permissions } from '../core/rights';
+import { type Permissions } from '../core/rights';
 import { LOCAL } from '../core/site';
 import type { Task } from '../core/task';
-import { t as common } from '../texts/common';
+import type { Method } from '../gen/api';
 import { t } from '../texts/site-state';
 import { formatTime } from '../words/format';
 import { request, session } from './api';
+import { lacksWith } from './rights';
 import { currentSite, isLocal } from './site';
 import { findSite, hasSites, others, otherTasks, refreshSites, sites, type Site } from './sites';
 
@@ -29,9 +31,9 @@ export function describeAbsence(name: string | undefined): string | undefined {
 }
 
 /** Like lacks(), for another site. */
-export function lacksAt(site: string, path: string, privilege: string): string | undefined {
-    if (findSite(site)?.admin || allows(rights.value[site] ?? {}, path, privilege)) return undefined;
-    return common('needsPrivilege', { privilege, path: site === LOCAL ? path : `/sites/${site}${path}` });
+export function lacksAt(site: string, method: Method, params: Params): string | undefined {
+    if (findSite(site)?.admin) return undefined;
+    return lacksWith(rights.value[site] ?? {}, method, params, site === LOCAL ? '' : `/sites/${site}`);
 }
 
 async function readRights(site: string): Promise<void> {

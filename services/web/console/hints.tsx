@@ -4,7 +4,7 @@ import { call } from '../app/api';
 import { busyGuests } from '../app/busy-guests';
 import { guestMenu } from '../app/guest-actions';
 import { requestGuest, runForGuests } from '../app/guest-calls';
-import { lacks } from '../app/rights';
+import { lacksOn } from '../app/rights';
 import { useLoad } from '../app/use-api';
 import type { Guest } from '../core/resource';
 import { parseUpid } from '../core/task';
@@ -73,7 +73,7 @@ function Silent({ running }: { running: Guest }) {
         return () => clearTimeout(timer);
     }, []);
     if (!isDue || config.value?.cmode === 'shell') return null;
-    const path = `/vms/${running.vmid}`;
+
     return (
         <div class="console-hint">
             <p class="grow">
@@ -81,7 +81,10 @@ function Silent({ running }: { running: Guest }) {
             </p>
             {!isVm && (
                 <Button
-                    refusal={lacks(path, 'VM.Config.Options') ?? lacks(path, 'VM.PowerMgmt')}
+                    refusal={
+                        lacksOn(running, 'PUT ~/config', { cmode: 'shell' }) ??
+                        lacksOn(running, 'POST ~/status/reboot')
+                    }
                     onClick={() => switchToShell(running)}
                 >
                     {t('useShell')}

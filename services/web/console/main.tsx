@@ -8,7 +8,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { session } from '../app/api';
 import { guestMenu, powerNames } from '../app/guest-actions';
 import { nameGuests } from '../app/guest-calls';
-import { lacks } from '../app/rights';
+import { lacksOn } from '../app/rights';
 import { keepSession, watchInput } from '../app/session';
 import { withSite } from '../app/site';
 import { cdDrives } from '../core/console';
@@ -88,7 +88,7 @@ function GuestTools({ shown }: { shown: Guest }) {
                 <Button
                     icon="cd"
                     label={t('changeCd')}
-                    refusal={lacks(`/vms/${shown.vmid}`, 'VM.Config.CDROM')}
+                    refusal={lacksOn(shown, 'PUT ~/config', { ide2: 'none,media=cdrom' })}
                     onClick={changeCd}
                 >
                     <span class="label">{t('changeCd')}</span>

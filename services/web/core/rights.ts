@@ -12,27 +12,38 @@ export function allows(permissions: Permissions, path: string, privilege: string
     return false;
 }
 
-/** Tells whether the user has the privilege on the path or on one below it. */
-export function allowsBelow(permissions: Permissions, path: string, privilege: string): boolean {
-    const below = Object.keys(permissions).filter((other) => other.startsWith(`${path}/`));
-    return [path, ...below].some((other) => allows(permissions, other, privilege));
+/** The value of a parameter that the user has yet to choose. A rule holds if it holds for some value. */
+export const SOME = '*';
+/** The value of a parameter that stands for all objects of its kind, so that only an inherited privilege counts. */
+export const EVERY = '**';
+
+/** A `Perm` of proto/atoll/api/v1/options.proto. Every condition that is given must hold. */
+export interface Rule {
+    path?: string;
+    any?: string[];
+    all?: string[];
+    or?: Rule[];
+    and?: Rule[];
+    when?: string[];
+    self?: string;
+    code?: boolean;
+}
+
+/** What the user lacks. Without a privilege, the call is allowed only for another user. */
+export interface Lack {
+    privileges: string[];
+    path: string;
 }
 
 /** A role on a guest may include Sys.Audit, but there it has no effect. */
-const EFFECTIVE_BELOW: Record<string, string[]> = {
-    sites: [],
-    fleets: ['Permissions'],
-    vms: ['VM', 'Permissions'],
-    storage: ['Datastore', 'Permissions'],
-    pool: ['VM', 'Datastore', 'Pool', 'Permissions'],
-};
+const WITHOUT_SYSTEM = /^\/(sites|fleets|vms|storage|pool)(\/|$)/;
 
-/** Tells whether the user has a privilege that begins with the prefix, on a path where it has an effect. */
-export function allowsAnywhere(permissions: Permissions, prefix: string): boolean {
-    return Object.entries(permissions).some(([path, held]) => {
-        const effective = EFFECTIVE_BELOW[path.split('/')[1]]?.includes(prefix.split('.')[0]) ?? true;
-        return effective && Object.keys(held).some((name) => name.startsWith(prefix));
-    });
+/** Tells whether the user has a system privilege, on a path where it has an effect. */
+export function hasSystemRights(permissions: Permissions): boolean {
+    return Object.entries(permissions).some(
+        ([path, held]) =>
+            !WITHOUT_SYSTEM.test(path) && Object.keys(held).some((name) => name.startsWith('Sys.')),
+    );
 }
 
 /** Tells whether the user has nothing beyond the rights that a desktop pool grants on single guests. */

@@ -1,6 +1,7 @@
 // Suggests values for a parameter by its format: nodes, pools, groups, bridges and so on.
 import { call, request } from '../app/api';
 import { findGuest, resourcesOf } from '../app/resources';
+import { may } from '../app/rights';
 import { useLoad } from '../app/use-api';
 import type { Choice, Option } from '../core/choice';
 import { compareNames } from '../core/filter';
@@ -8,6 +9,7 @@ import { isMachineFile } from '../core/machine-import';
 import { freeBytesOf } from '../core/resource';
 import { splitList, toText, toValues, type Field, type Values } from '../core/schema';
 import { isHypervisor } from '../core/storage-types';
+import type { Method } from '../gen/api';
 import { formatBytes } from '../words/format';
 import { t } from '../texts/forms';
 import { language } from '../words/words';
@@ -21,7 +23,7 @@ type Source = (node?: string) => Choice[] | Promise<Choice[]>;
 
 export const CONTENT_TYPES = ['images', 'rootdir', 'iso', 'vztmpl', 'import', 'backup', 'snippets'];
 
-function column(method: string, key: string): Source {
+function column(method: Method, key: string): Source {
     return async () => (await request<Row[]>(method)).map((row) => toText(row[key])).sort();
 }
 
@@ -120,6 +122,7 @@ export function nameOfResource(sid: string): string {
 const haResources = guests((type, vmid) => `${type === 'qemu' ? 'vm' : 'ct'}:${vmid}`);
 
 async function managedGuests(): Promise<Choice[]> {
+    if (!may('GET /cluster/ha/resources')) return [];
     const resources = await call('GET /cluster/ha/resources', {});
     return resources.map(({ sid = '' }) => ({ value: sid, label: nameOfResource(sid) }));
 }

@@ -5,7 +5,9 @@ import { request } from '../app/api';
 import { lacks } from '../app/rights';
 import { query, setQuery } from '../app/router';
 import { useLoad } from '../app/use-api';
+import type { Params } from '../core/request';
 import { toText, toValues } from '../core/schema';
+import type { Method } from '../gen/api';
 import { t as things } from '../texts/things';
 import { Button } from '../ui/button';
 import { ask, type Question } from '../ui/dialog';
@@ -39,7 +41,8 @@ export interface RowAction {
     wide?: boolean;
     /** Runs at once, in place of a panel. */
     run?: (row: Row) => void;
-    refusal?: string;
+    /** Why the user may not run it, or see its view. An action with a form takes that from the form's method. */
+    refusal?: string | ((row: Row) => string | undefined);
 }
 
 /** The controls of a row, for a layout of your own. */
@@ -55,6 +58,8 @@ type ThingOf<Key> = Key extends `${infer Name}None` ? Name : never;
 
 interface Removal extends Partial<Question> {
     call?: () => Promise<unknown>;
+    /** The method and the parameters of `call`, if that is not the DELETE of the entry. */
+    calls?: [Method, Params];
     /** Labels a box that sends the parameter `force`. */
     force?: string;
     /** The method has a preview, which fills the question. */
@@ -91,13 +96,13 @@ export interface SectionProps {
     nameOf?: (row: Row) => string;
     /** The name of a row in the label of its menu; by default its id. */
     menuName?: (row: Row) => string;
-    /** Why the user may not edit or delete a row, where `needs` cannot tell. */
+    /** Why a row cannot be edited or deleted, apart from the permissions of these methods. */
     refusal?: (row: Row) => string | undefined;
     /** The inputs to show first. */
     first?: string[];
-    /** The path and the privilege that changes need. */
-    needs?: [path: string, privilege: string];
-    /** Why the user may not add an entry, where `needs` cannot tell. */
+    /** What the permissions of the methods depend on beyond their parameters. Adding has no row. */
+    facts?: (row: Row) => Params;
+    /** Why no entry can be added, apart from the permission of the method. */
     addRefusal?: string;
     /** The list above this one. The section then shows a link to it, and its own title. */
     back?: { href: string; label: string };
@@ -126,8 +131,10 @@ const itemOf = (section: SectionProps) => section.item ?? `${section.api}/{${sec
 const actionsOf = (section: SectionProps) => [...(section.actions ?? []), ...changesAction(section)];
 const idOf = (section: SectionProps, row: Row) => toText(row[section.id]);
 const nameOf = (section: SectionProps, row: Row) => section.nameOf?.(row) ?? idOf(section, row);
-const refusalOf = (section: SectionProps, row?: Row) =>
-    (row && section.refusal?.(row)) ?? (section.needs && lacks(...section.needs));
+const lacksFor = (section: SectionProps, row: Row, method: string, params?: Params) =>
+    lacks(method as Method, { ...params, ...section.facts?.(row) });
+const editRefusal = (section: SectionProps, row: Row, form: FormSpec) =>
+    lacksFor(section, row, form.method, form.fixed) ?? section.refusal?.(row);
 
 /** The last parameter in the path of an entry takes its id. */
 const idParameter = (section: SectionProps) => /\{([^}]+)\}$/.exec(itemOf(section))?.[1] ?? section.id;
@@ -194,6 +201,7 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
     const own = section.remove?.(row);
     const method = `DELETE ${itemOf(section)}`;
     if (own === false || !(own?.call || hasForm(method))) return [];
+    const calls: [string, Params] = own?.calls ?? [method, addressOf(section, row)];
     const name = nameOf(section, row);
     const run = async () => {
         const question = {
@@ -223,37 +231,47 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
             icon: 'trash',
             label: own?.verb ?? common('delete'),
             destroys: true,
-            refusal: refusalOf(section, row),
+            refusal: lacksFor(section, row, ...calls) ?? section.refusal?.(row),
             run,
         },
     ];
 }
 
 function itemOfAction(section: SectionProps, action: RowAction, row: Row): MenuItem {
-    const { name, icon, label, refusal } = action;
+    const { name, icon, label } = action;
+    const form = action.form?.(row);
+    const own = typeof action.refusal === 'function' ? action.refusal(row) : action.refusal;
+    const refusal = (form && lacksFor(section, row, form.method, form.fixed)) ?? own;
     const run = () => (action.run ? action.run(row) : openPanel({ action: name, for: idOf(section, row) }));
     return { icon, label, refusal, run };
 }
 
+const fittingActions = (section: SectionProps, row: Row) =>
+    actionsOf(section).filter((action) => action.applies?.(row) ?? true);
+
+/** It is cheaper than menuOf(), which builds the form of each action. */
+function hasMenu(section: SectionProps, row: Row): boolean {
+    return (
+        fittingActions(section, row).length > 0 ||
+        !!editForm(section, row) ||
+        removeItem(section, row).length > 0
+    );
+}
+
 function menuOf(section: SectionProps, row: Row): MenuItem[] {
-    const id = idOf(section, row);
-    const refusal = refusalOf(section, row);
-    const edit: MenuItem = {
-        icon: 'edit',
-        label: common('edit'),
-        refusal,
-        run: () => openPanel({ edit: id }),
-    };
-    const actions = actionsOf(section)
-        .filter((action) => action.applies?.(row) ?? true)
-        .map((action) => itemOfAction(section, action, row));
-    return [...(editForm(section, row) ? [edit] : []), ...actions, ...removeItem(section, row)];
+    const form = editForm(section, row);
+    const run = () => openPanel({ edit: idOf(section, row) });
+    const edit: MenuItem[] = form
+        ? [{ icon: 'edit', label: common('edit'), refusal: editRefusal(section, row, form), run }]
+        : [];
+    const actions = fittingActions(section, row).map((action) => itemOfAction(section, action, row));
+    return [...edit, ...actions, ...removeItem(section, row)];
 }
 
 function controlsOf(section: SectionProps): RowControls {
     return {
         menu: (row) =>
-            menuOf(section, row).length > 0 && (
+            hasMenu(section, row) && (
                 <Menu
                     label={t('actionsFor', { name: section.menuName?.(row) ?? idOf(section, row) })}
                     items={() => menuOf(section, row)}
@@ -281,14 +299,15 @@ function columnsOf(section: SectionProps, rows: Row[]): Column<Row>[] {
     const name = (row: Row) => {
         const text = <span class="row-name">{first.cell(row)}</span>;
         if (section.link) return <a href={section.link(row)}>{text}</a>;
-        if (refusalOf(section, row) || !editForm(section, row)) return text;
+        const form = editForm(section, row);
+        if (!form || editRefusal(section, row, form)) return text;
         return (
             <button type="button" class="link" onClick={() => openPanel({ edit: idOf(section, row) })}>
                 {text}
             </button>
         );
     };
-    const menus = rows.some((row) => menuOf(section, row).length > 0)
+    const menus = rows.some((row) => hasMenu(section, row))
         ? [{ title: common('actions'), cell: controlsOf(section).menu }]
         : [];
     return [{ ...first, cell: name }, ...others, ...menus];
@@ -333,12 +352,13 @@ const showsEmpty = (section: SectionProps, rows?: Row[]) =>
     rows?.length === 0 && (!section.layout || Boolean(section.empty));
 
 function AddButton({ section }: { section: SectionProps }) {
-    if (!addForm(section)) return null;
+    const form = addForm(section);
+    if (!form) return null;
     return (
         <Button
             kind="main"
             icon="plus"
-            refusal={section.addRefusal ?? refusalOf(section)}
+            refusal={lacksFor(section, {}, form.method, form.fixed) ?? section.addRefusal}
             onClick={() => openPanel({ add: '1' })}
         >
             {common('add')}

@@ -1,9 +1,12 @@
 // The settings of one thing as a table. Each opens its own small form in the side panel.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { searchOptions } from '../core/choice';
+import { SOME } from '../core/rights';
 import { fieldOf, type Values } from '../core/schema';
+import type { Method } from '../gen/api';
 import { Button } from '../ui/button';
 import { Table, type Column } from '../ui/parts';
 import { t as common } from '../texts/common';
@@ -28,8 +31,8 @@ export interface SettingsProps {
     /** For each setting that waits for a restart, the value that is still in effect. */
     pending?: Values;
     revert?: (name: string) => void;
-    /** Why the user may change no setting, or not this one. */
-    refusal?: string | ((name: string) => string | undefined);
+    /** What the permission of the method depends on beyond its parameters. */
+    facts?: Values;
     /** Changes the form of a setting. */
     form?: (name: string) => Partial<FormSpec>;
     /** Replaces the words for a value. */
@@ -45,8 +48,8 @@ const MADE_BY_ATOLL = ['smbios1', 'vmgenid', 'pci-layout', 'hardware-version'];
 const fieldIn = ({ method }: SettingsProps, name: string) => fieldOf(schemaOf(method).fields, name);
 const isEditable = (props: SettingsProps, name: string) =>
     !(fieldIn(props, name) ?? { unbuilt: true }).unbuilt;
-const refusalOf = ({ refusal }: SettingsProps, name: string) =>
-    typeof refusal === 'function' ? refusal(name) : refusal;
+const refusalOf = ({ method, fixed, facts }: SettingsProps, name: string) =>
+    lacks(method as Method, { ...fixed, ...facts, [name]: SOME });
 
 function Value({ of: props, name }: { of: SettingsProps; name: string }) {
     const words = (value = '') =>

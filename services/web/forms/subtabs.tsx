@@ -1,7 +1,9 @@
 // A second row of tabs inside a place.
 import type { ComponentChildren } from 'preact';
+import { may } from '../app/rights';
 import { hasPlace } from '../app/sites';
 import { foldRow } from '../core/tabs';
+import type { Method } from '../gen/api';
 import { Icon } from '../ui/icon';
 import { openMenu } from '../ui/menu';
 import { Empty, useTabRow } from '../ui/parts';
@@ -22,14 +24,15 @@ export interface SubtabLink {
     apart?: boolean;
     /** The tab stands behind "More", because the cluster does not use it or because it is rarely needed. */
     folded?: boolean;
+    /** Lists the tab only for users who may call this method. */
+    needs?: Method;
 }
+
+export const isListed = ({ href, needs }: SubtabLink) => hasPlace(href) && (!needs || may(needs));
 
 /** The row alone, for tabs that are places of their own. `current` is the address of one of them. */
 export function SubtabLinks(props: { label: string; links: SubtabLink[]; current: string }) {
-    const [shown, more] = foldRow(
-        props.links.filter(({ href }) => hasPlace(href)),
-        props.current,
-    );
+    const [shown, more] = foldRow(props.links.filter(isListed), props.current);
     const row = useTabRow(`${props.current} ${shown.length}`);
     const items = more.map(({ href, title }) => ({ href, label: title }));
     return (
@@ -61,10 +64,9 @@ export function FoldingTabs(props: {
     current: string;
     probes: Record<string, Probe>;
 }) {
-    const isListed = (address: string) =>
-        hasPlace(address) && props.links.some(({ href }) => href === address);
+    const isProbed = (address: string) => props.links.some((link) => link.href === address && isListed(link));
     const isUnused = useUnused(
-        Object.fromEntries(Object.entries(props.probes).filter(([href]) => isListed(href))),
+        Object.fromEntries(Object.entries(props.probes).filter(([href]) => isProbed(href))),
     );
     const links = props.links.map((link) => ({ ...link, folded: link.folded || isUnused(link.href) }));
     return <SubtabLinks label={props.label} links={links} current={props.current} />;

@@ -3,10 +3,12 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, describeError, englishOf, failedFor, request } from '../app/api';
 import { refresh } from '../app/live';
+import { lacks } from '../app/rights';
 import { notifyDone, waitForTask } from '../app/tasks';
 import { changes, filled, opposite, overtaken, restoring } from '../core/form-request';
 import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
+import type { Method } from '../gen/api';
 import { ask, Cancelled, type Question } from '../ui/dialog';
 import type { NoteProps } from '../ui/note';
 import { notifyError } from '../ui/notices';
@@ -42,6 +44,8 @@ export interface FormSpec {
     verbFor?: (values: Values) => string;
     /** Parameters that the form sends but does not show. */
     fixed?: Record<string, string | number>;
+    /** What the permission of the method depends on beyond its parameters; see core/handler-rules.ts. */
+    facts?: Derived<Values>;
     /** Proposed values. */
     initial?: Derived<Values>;
     /** The values of the thing that the form edits. The form then sends only the changes. */
@@ -165,6 +169,15 @@ function send(spec: FormSpec, params: Values, values: Values = {}): Promise<unkn
     const items = (name: string, value: string) => (fields[name]?.list ? value.trimEnd().split('\n') : value);
     const entries = Object.entries(params).map(([name, value]) => [name, items(name, value)]);
     return request(spec.method, Object.fromEntries(entries));
+}
+
+/** Says why the user may not send these values. */
+function rightsNote(spec: FormSpec, params: Values, values: Values): FormNote | undefined {
+    const next = spec.followUp?.(values);
+    const text =
+        lacks(spec.method as Method, { ...params, ...derive(spec.facts, values), before: spec.current }) ??
+        (next && lacks(next.method as Method, next.params));
+    return text ? { text, blocks: true } : undefined;
 }
 
 /** Tells whether an edit changes anything. */
@@ -315,7 +328,9 @@ export function useForm(spec: FormSpec): FormState {
         forget(name);
     };
     const choices = derive(spec.choices, values) ?? {};
-    const notes = (spec.notes?.(values, set) ?? []).filter((note): note is FormNote => Boolean(note));
+    const notes = [...(spec.notes?.(values, set) ?? []), rightsNote(spec, params, values)].filter(
+        (note): note is FormNote => Boolean(note),
+    );
     const { discard, reset, restored } = draft;
     const content = { spec, fields, values, choices, params, absent, notes, restored };
     return { ...content, problem, failures, busy, log, answer, set, submit, discard, reset };

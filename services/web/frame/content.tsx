@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { consoleSlots } from '../app/consoles';
 import { connection, currentAtMs, refresh } from '../app/live';
 import { loaded, resourcesOf } from '../app/resources';
-import { isDesktopUser, mayAnywhere, permissions, seesNodes } from '../app/rights';
+import { isDesktopUser, may, permissions, seesNodes } from '../app/rights';
 import { path } from '../app/router';
 import { currentSite, isLocal } from '../app/site';
 import { hasPlace, listedGuests } from '../app/sites';
@@ -27,7 +27,7 @@ export function listedPlaces(): Place[] {
             place.title &&
             (place.allows?.() ?? true) &&
             hasPlace(addressOf(place)) &&
-            (!place.needs || mayAnywhere(...place.needs)),
+            (!place.needs || place.needs.some((method) => may(method))),
     );
 }
 

@@ -1,6 +1,6 @@
 // The settings, forms and actions that the search knows. They need the description of the API, so they load later.
 import { resourcesOf } from '../app/resources';
-import { may, mayAnywhere, mayBelow, seesNodes } from '../app/rights';
+import { may, seesNodes } from '../app/rights';
 import { hasPlace } from '../app/sites';
 import { groupOf } from '../core/guest/guest-config';
 import { placeOf, type Guest } from '../core/resource';
@@ -29,7 +29,7 @@ function wordsFor(name: string, field?: Field): string {
 }
 
 function listClusterSettings(): Destination[] {
-    if (!may('/', 'Sys.Modify')) return [];
+    if (!may('PUT /cluster/options')) return [];
     const { fields } = schemaOf('PUT /cluster/options');
     return optionNames().map((name) => ({
         address: `/settings?edit=${name}`,
@@ -40,7 +40,7 @@ function listClusterSettings(): Destination[] {
 }
 
 function listNewStorages(): Destination[] {
-    if (!may('/storage', 'Datastore.Allocate')) return [];
+    if (!may('POST /storage')) return [];
     return storageGroups()
         .flatMap(({ types }) => types)
         .map(({ value, label }) => ({
@@ -51,17 +51,16 @@ function listNewStorages(): Destination[] {
 }
 
 function listNewEntries(): Destination[] {
-    const mayAddFleets = hasPlace('/fleets') && mayBelow('/fleets', 'VM.Allocate');
     const entries = [
-        ['/access/users', 'userNew', mayAnywhere('User.Modify')],
-        ['/pools', 'poolNew', mayAnywhere('Pool.Allocate')],
-        ['/backup-jobs', 'backupJobNew', mayAnywhere('Sys.Modify')],
-        ['/fleets', 'fleetNew', mayAddFleets],
-        ['/desktop-pools', 'desktopPoolNew', mayAddFleets],
-        ['/kubernetes', 'kubernetesNew', mayAddFleets],
+        ['/access/users', 'userNew', 'POST /access/users'],
+        ['/pools', 'poolNew', 'POST /pools'],
+        ['/backup-jobs', 'backupJobNew', 'POST /cluster/backup'],
+        ['/fleets', 'fleetNew', 'POST /cluster/fleets'],
+        ['/desktop-pools', 'desktopPoolNew', 'POST /cluster/desktops'],
+        ['/kubernetes', 'kubernetesNew', 'POST /cluster/kubernetes'],
     ] as const;
     return entries
-        .filter(([, , isAllowed]) => isAllowed)
+        .filter(([place, , method]) => hasPlace(place) && may(method))
         .map(([place, key]) => ({
             address: `${place}?add=1`,
             label: things(key),

@@ -95,20 +95,21 @@ function listNodeTabs({ node }: Resource): Destination[] {
 
 function listStorageTabs({ name, node, content = '', shared }: Resource): Destination[] {
     const detail = shared || !seesNodes() ? name : `${name} · ${node}`;
-    const mayUpload = may(`/storage/${name}`, 'Datastore.AllocateTemplate');
+    const mayUse = (action: string) =>
+        may(`POST /nodes/{node}/storage/{storage}/${action === 'upload' ? 'upload' : 'download-url'}`, {
+            node,
+            storage: name,
+        });
     return content.split(',').flatMap((type) => {
         const label = t.known(type);
         const address = `/storage/${encodeURIComponent(name)}/${type}?node=${node}`;
-        const transfers = (['upload', 'download'] as const).map((action) => ({
+        const transfers = (['upload', 'download'] as const).filter(mayUse).map((action) => ({
             address: `${address}&action=${action}`,
             label: t(action, { what: label }),
             detail,
             terms: `${action} ${type}`,
         }));
-        return [
-            { address, label, detail, terms: type },
-            ...(mayUpload && UPLOADED.includes(type) ? transfers : []),
-        ];
+        return [{ address, label, detail, terms: type }, ...(UPLOADED.includes(type) ? transfers : [])];
     });
 }
 

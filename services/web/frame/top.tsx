@@ -1,6 +1,6 @@
 // The top bar.
 import { session } from '../app/api';
-import { isDesktopUser, mayBelow, mayCreateGuests } from '../app/rights';
+import { isDesktopUser, may, mayCreateGuests } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
 import { phone, systemIsDark, theme } from '../app/settings';
@@ -51,7 +51,7 @@ function createItems(): MenuItem[] {
 }
 
 function fleetItems(): MenuItem[] {
-    if (!hasPlace('/fleets') || !mayBelow('/fleets', 'VM.Allocate')) return [];
+    if (!hasPlace('/fleets') || !may('POST /cluster/fleets')) return [];
     const forms = [
         ['/fleets', 'newFleet'],
         ['/desktop-pools', 'newDesktopPool'],

@@ -2,7 +2,7 @@
 import { computed } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
 import { findGuest, poolTitle, resourcesOf, store } from '../app/resources';
-import { may, mayBelow, seesNodes } from '../app/rights';
+import { may, seesNodes } from '../app/rights';
 import { path, query } from '../app/router';
 import { stored } from '../app/settings';
 import { currentSite, isLocal } from '../app/site';
@@ -117,7 +117,7 @@ const localTitle = () => (isLocal ? homeTitle() : common('datacenter'));
 /** A user who may not see the fleet gets the list of its members. */
 function describeFleet({ name: owner, site }: Branch) {
     const [kind, name] = owner.split('/');
-    const isListed = site === currentSite && mayBelow('/fleets', 'VM.Audit');
+    const isListed = site === currentSite && may('GET /cluster/fleets/{fleet}', { fleet: name });
     const address = isListed ? placeOfOwner(kind, name) : `/guests?q=owner:${owner}`;
     return { label: name, address, title: `${owners.known(kind)} ${name}` };
 }
@@ -287,7 +287,7 @@ export default function Tree() {
                 <option value="pool">{t('byPool')}</option>
                 <option value="tag">{t('byTag')}</option>
             </select>
-            {(hasSites.value || may('/sites', 'Sys.Audit')) && (
+            {(hasSites.value || may('GET /sites/{site}')) && (
                 <a href="/sites" aria-current={isCurrent('/sites') || undefined}>
                     <Icon name="globe" tone="off" />
                     {places('sites')}

@@ -72,7 +72,7 @@ function TaskChip({ task }: { task: Task }) {
     const label = describeTask(task);
     const guest = isShutdown(task) ? findGuest(task.id ?? '') : undefined;
     const [stop] = guest ? guestMenu([guest], ['stop']) : [];
-    const mayCancel = task.user === session.value?.username || may(`/nodes/${task.node}`, 'Sys.Modify');
+    const mayCancel = may('DELETE /nodes/{node}/tasks/{upid}', { node: task.node, user: task.user });
     return (
         <WorkChip label={label} link={placeOfTask(task.upid)} progress={taskProgress.value.get(task.upid)}>
             {stop && !stop.refusal && (

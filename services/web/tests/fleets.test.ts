@@ -3,7 +3,7 @@ import { deepStrictEqual as equal } from 'node:assert';
 import { test } from 'node:test';
 import { isTaken, sourceOf } from '../core/fleet';
 import { isOnlyInAtoll } from '../core/own-places';
-import { allowsAnywhere, hasOnlyDesktopRights } from '../core/rights';
+import { hasOnlyDesktopRights, hasSystemRights } from '../core/rights';
 
 const DESKTOP = { 'VM.Audit': 1, 'VM.Console': 1, 'VM.PowerMgmt': 1 };
 
@@ -16,7 +16,7 @@ test('any further right gives a user of desktops the whole page', () => {
 });
 
 test('a role on a fleet shows no nodes', () => {
-    equal(allowsAnywhere({ '/fleets/web': { 'Sys.Audit': 1 } }, 'Sys.'), false);
+    equal(hasSystemRights({ '/fleets/web': { 'Sys.Audit': 1 } }), false);
 });
 
 test('a user can give back a desktop that is not ready yet', () => {

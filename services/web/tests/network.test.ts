@@ -2,7 +2,6 @@
 import { deepStrictEqual as equal } from 'node:assert';
 import { test } from 'node:test';
 import { freeName, freePorts, movedAddresses, portsOf, refusedSettings } from '../core/network/interfaces';
-import { allowsBelow } from '../core/rights';
 import type { Values } from '../core/schema';
 import {
     freeAddress,
@@ -78,14 +77,6 @@ test('an address that only changes its interface has not moved', () => {
     const diff =
         '-\taddress 10.0.0.1/24\n-\taddress fd00::1/64\n \taddress 10.9.0.1/24\n+\taddress 10.0.0.1/24\n+\taddress fd00::2/64\n';
     equal(movedAddresses(diff), { added: ['fd00::2'], removed: ['fd00::1'] });
-});
-
-test('a right on one vnet counts below the zones, and not below the controllers', () => {
-    const permissions = { '/sdn/zones/lab/web': { 'SDN.Audit': 1 } };
-    equal(
-        ['/sdn/zones', '/sdn/controllers'].map((path) => allowsBelow(permissions, path, 'SDN.Audit')),
-        [true, false],
-    );
 });
 
 const bands = bandsOf(

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { withPair } from '../core/pairs';
 import { resultsOfSiteLog } from '../core/progress';
 import { joinGroups, obstacleOf, spreadGroups, stateOfStep } from '../core/recovery';
-import { allowsAnywhere } from '../core/rights';
+import { hasSystemRights } from '../core/rights';
 import { apiUrl, siteOfMethod, splitAddress } from '../core/site';
 import { markOverruled } from '../core/task';
 
@@ -36,7 +36,7 @@ test('a path cannot leave the API of its site', () => {
 });
 
 test('rights and tasks of a site do not count for another', () => {
-    equal(allowsAnywhere({ '/sites/b': { 'Sys.Audit': 1 } }, 'Sys.'), false);
+    equal(hasSystemRights({ '/sites/b': { 'Sys.Audit': 1 } }), false);
     const task = {
         upid: '',
         node: 'n',

@@ -11,6 +11,8 @@ export interface Tile {
     words?: string;
     /** Only a search shows it. */
     hidden?: boolean;
+    /** Why the user cannot use it. The gallery then leaves it out. */
+    refusal?: string;
 }
 
 /** What the form is about. "iso" and "oci" have an input for the image. */
@@ -44,7 +46,8 @@ export function proposeName(image: string, preset: string, vmid: string): string
     return `${word.slice(0, 40)}-${vmid}`;
 }
 
-export function searchTiles(tiles: Tile[], text: string): Tile[] {
+export function searchTiles(all: Tile[], text: string): Tile[] {
+    const tiles = all.filter(({ refusal }) => !refusal);
     const wanted = text.toLowerCase().split(/\s+/).filter(Boolean);
     if (wanted.length === 0) return tiles.filter((tile) => !tile.hidden);
     const textOf = (tile: Tile) => `${tile.title} ${tile.words ?? ''}`.toLowerCase();

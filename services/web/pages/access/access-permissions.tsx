@@ -1,11 +1,14 @@
 // The access control list: all of it, or the entries of one path.
 import { call, session } from '../../app/api';
-import { toText } from '../../core/schema';
+import { useCall } from '../../app/use-api';
+import type { Params } from '../../core/request';
+import { splitList, toText } from '../../core/schema';
 import type { Choice } from '../../forms/choices';
 import type { Row } from '../../forms/data';
 import { labelOf, wordFor } from '../../forms/schema';
 import { Section } from '../../forms/section';
 import type { FormSpec } from '../../forms/use-form';
+import type { Method } from '../../gen/api';
 import { t as access } from '../../texts/access';
 import { t } from '../../texts/sections';
 import { usePathChoices } from './access-paths';
@@ -19,6 +22,7 @@ function removal(row: Row) {
         ...(row.type === 'user' && name === session.value?.username ? { text: access('revokeSelf') } : {}),
         verb: t('remove'),
         lost: [],
+        calls: ['PUT /access/acl', { path }] as [Method, Params],
         call: () => call('PUT /access/acl', { path, roles, [SUBJECTS[toText(row.type)]]: name, delete: 1 }),
     };
 }
@@ -32,10 +36,11 @@ function who(row: Row) {
     );
 }
 
-function grantForm(paths: Choice[]): Partial<FormSpec> {
+function grantForm(paths: Choice[], privsOf: (roles: string) => string): Partial<FormSpec> {
     const kinds = Object.entries(SUBJECTS);
     return {
         method: 'PUT /access/acl',
+        facts: ({ roles = '' }) => ({ privs: privsOf(roles) }),
         extra: { subject: { type: 'string', required: true } },
         initial: { subject: 'user' },
         choices: { subject: kinds.map(([value]) => ({ value, label: wordFor('type', value) })) },
@@ -48,6 +53,11 @@ function grantForm(paths: Choice[]): Partial<FormSpec> {
 
 export function Permissions({ path }: { path?: string }) {
     const paths = usePathChoices();
+    const roles = useCall('GET /access/roles', {}).data ?? [];
+    const privsOf = (names: string) =>
+        roles
+            .flatMap(({ roleid = '', privs = '' }) => (splitList(names).includes(roleid) ? privs : []))
+            .join(',');
     const role = { title: labelOf('roleid'), cell: (row: Row) => toText(row.roleid), minor: true };
     const read = async () =>
         (await call('GET /access/acl', {}))
@@ -70,7 +80,8 @@ export function Permissions({ path }: { path?: string }) {
             ]}
             first={['path', 'subject', 'users', 'groups', 'tokens', 'roles', 'propagate']}
             empty={t(path ? 'noPermissionsHere' : 'noPermissions')}
-            add={grantForm(paths)}
+            facts={({ roleid }) => ({ privs: privsOf(toText(roleid)) })}
+            add={grantForm(paths, privsOf)}
             remove={removal}
         />
     );

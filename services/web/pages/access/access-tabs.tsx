@@ -12,7 +12,12 @@ const PROBES = { '/access/sync': '/cluster/jobs/realm-sync' };
 
 export function AccessTabs({ current }: { current: string }) {
     const links = GROUPS.flatMap((names) =>
-        names.map((name, index) => ({ href: `/access/${name}`, title: t(name), apart: index === 0 })),
+        names.map((name, index) => ({
+            href: `/access/${name}`,
+            title: t(name),
+            apart: index === 0,
+            needs: name === 'sync' ? ('GET /cluster/jobs/realm-sync' as const) : undefined,
+        })),
     );
     return <FoldingTabs label={t('access')} links={links} probes={PROBES} current={current} />;
 }

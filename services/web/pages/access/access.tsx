@@ -1,5 +1,6 @@
 // Users, groups, roles, tokens, realms and permissions.
 import { call, session } from '../../app/api';
+import { may } from '../../app/rights';
 import { go } from '../../app/router';
 import { useLoad } from '../../app/use-api';
 import { isOn, splitList, toText } from '../../core/schema';
@@ -86,7 +87,6 @@ function Groups() {
             api="/access/groups"
             id="groupid"
             columns={['groupid', 'users', 'comment']}
-            needs={['/access/groups', 'Group.Allocate']}
             empty={t('noGroups')}
             remove={() => ({ lost: [t('lostPermissions')], kept: [t('keptMembers')] })}
         />
@@ -102,7 +102,6 @@ function Roles() {
             api="/access/roles"
             id="roleid"
             columns={['roleid', 'special', { title: labelOf('privs'), cell: privileges, minor: true }]}
-            needs={['/access', 'Sys.Modify']}
             edit={(row) => !isOn(row.special) && {}}
             remove={(row) => !isOn(row.special) && { lost: [t('lostPermissions')] }}
         />
@@ -144,6 +143,7 @@ function Tokens() {
             item={TOKEN}
             id="id"
             read={readTokens}
+            facts={({ userid }) => ({ userid })}
             columns={[
                 { title: labelOf('tokenid'), cell: (row) => toText(row.id) },
                 'privsep',
@@ -154,7 +154,11 @@ function Tokens() {
             empty={t('noTokens')}
             add={{
                 initial: { userid: session.value?.username ?? '' },
-                choices: { userid: users.map((user) => user.userid ?? '') },
+                choices: {
+                    userid: users
+                        .map(({ userid = '' }) => userid)
+                        .filter((userid) => may(`POST ${TOKEN}`, { userid })),
+                },
                 help: { userid: '' },
                 result: showSecret,
             }}

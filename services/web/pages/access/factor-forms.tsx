@@ -80,7 +80,7 @@ function SiteNote({ userid }: { userid: string }) {
     if (probe.data !== '') return null;
     const label = t('useSite', { host });
     const run = () => void runChange(label, call('PUT /cluster/options', { webauthn: `id=${host}` }));
-    return <Note text={t('noSite')} cure={{ label, run, refusal: lacks('/', 'Sys.Modify') }} />;
+    return <Note text={t('noSite')} cure={{ label, run, refusal: lacks('PUT /cluster/options') }} />;
 }
 
 function KeyForm({ userid, confirmation }: FactorFormProps) {

@@ -1,5 +1,6 @@
 // The second factors of one user, or of all users.
 import { call } from '../../app/api';
+import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { isOn, toText } from '../../core/schema';
 import { runChange, type Row } from '../../forms/data';
@@ -57,6 +58,7 @@ export default function Factors({ userid }: { userid?: string }) {
         icon: 'lock',
         label: t('unlock'),
         applies: (row) => !userid && Boolean(row.locked),
+        refusal: (row) => lacks('PUT /access/users/{userid}/unlock-tfa', address(row)),
         run: (row) =>
             void runChange(
                 t('unlock'),

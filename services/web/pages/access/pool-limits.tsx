@@ -2,6 +2,7 @@
 import { request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
+import { SOME } from '../../core/rights';
 import { toValues } from '../../core/schema';
 import { useFresh, type Row } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
@@ -32,7 +33,7 @@ function Use({ pool, name, format }: { pool: Row; name: string; format: (amount:
 export function PoolLimits({ poolid }: { poolid: string }) {
     const read = async () => (await request<Row[]>('GET /pools', { poolid }))[0];
     const pool = useFresh(poolid, read);
-    const refusal = lacks(`/pool/${poolid}`.replace(/\/[^/]*$/, ''), 'Pool.Allocate');
+    const refusal = lacks('PUT /pools', { poolid, [LIMITS[0]]: SOME });
     const panel = query.value.get('action') === 'limits' && pool.data && (
         <FormPanel
             title={t('change')}

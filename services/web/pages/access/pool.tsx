@@ -1,11 +1,13 @@
 // One pool: its members, permissions and limits.
 import { call } from '../../app/api';
 import { poolTitle } from '../../app/resources';
+import type { Params } from '../../core/request';
 import { completeRow, placeOf, type ResourceRow } from '../../core/resource';
 import { toText } from '../../core/schema';
 import type { Row } from '../../forms/data';
 import { labelOf } from '../../forms/schema';
 import { Section } from '../../forms/section';
+import type { Method } from '../../gen/api';
 import { t as common } from '../../texts/common';
 import { t as places } from '../../texts/places';
 import { t as limitWords } from '../../texts/pool-limits';
@@ -29,6 +31,7 @@ function Members({ poolid }: { poolid: string }) {
         title: t('removeMember', { name: resource(row).name, pool: poolTitle(poolid) }),
         verb: t('remove'),
         lost: [],
+        calls: ['PUT /pools', { poolid }] as [Method, Params],
         call: () => {
             const member =
                 row.type === 'storage' ? { storage: toText(row.storage) } : { vms: toText(row.vmid) };
@@ -45,7 +48,6 @@ function Members({ poolid }: { poolid: string }) {
             read={async () => (await readPool(poolid)).members ?? []}
             columns={[{ title: labelOf('name'), cell: (row) => resource(row).name }, 'type', 'vmid', 'node']}
             link={(row) => placeOf(resource(row))}
-            needs={[`/pool/${poolid}`, 'Pool.Allocate']}
             empty={t('noMembers')}
             add={{ method: 'PUT /pools', only: ['vms', 'storage', 'allow-move'] }}
             edit={() => false}

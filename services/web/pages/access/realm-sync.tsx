@@ -124,7 +124,6 @@ export function SyncJobs() {
                 },
             ]}
             first={['id', 'realm', 'schedule', ...OPTIONS, 'enabled']}
-            needs={['/access/groups', 'User.Modify']}
             addRefusal={names.length === 0 ? t('noDirectory') : undefined}
             empty={t('noJobs')}
             add={{

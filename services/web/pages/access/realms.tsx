@@ -122,7 +122,7 @@ export function Realms() {
         icon: 'restart',
         label: t('sync'),
         applies: hasDirectory,
-        refusal: lacks('/access/groups', 'User.Modify'),
+        refusal: ({ realm }) => lacks('POST /access/domains/{realm}/sync', { realm }),
         view: (row) => <SyncNow realm={toText(row.realm)} />,
     };
     return (
@@ -146,7 +146,6 @@ export function Realms() {
                 },
                 'comment',
             ]}
-            needs={['/access/realm', 'Realm.Allocate']}
             add={{
                 ...realmForm('POST /access/domains'),
                 initial: ({ type = 'ldap' }) => ({ type, ...PROPOSED[type] }),

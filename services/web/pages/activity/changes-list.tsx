@@ -4,16 +4,17 @@ import { useState } from 'preact/hooks';
 import { call, requestAnswer } from '../../app/api';
 import { placeOfSaved, readDeletedGuests } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
-import { may } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
 import { isUnpluggable } from '../../core/guest/guest-config';
 import { differingParts } from '../../core/property';
+import type { Params } from '../../core/request';
 import { isOn } from '../../core/schema';
 import { parseUpid, placeOfTask } from '../../core/task';
 import { formatValue } from '../../forms/answer';
 import { runChange, useFresh } from '../../forms/data';
 import { labelOf, schemaOf } from '../../forms/schema';
-import type { Api } from '../../gen/api';
+import type { Api, Method } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Menu } from '../../ui/menu';
@@ -214,6 +215,32 @@ function plugsRunningGuest({ object, part, difference = [] }: Entry): boolean {
     );
 }
 
+/** An undo needs the permission of the method that would make the same change. */
+function undoRefusal({ object, part, difference = [] }: Entry): string | undefined {
+    const [kind, name] = split(object);
+    const isFirewall = split(part)[0] === 'firewall';
+    const settings = Object.fromEntries(difference.map(({ key, before, after }) => [key, before ?? after]));
+    const calls: Partial<Record<string, [Method, Params?]>> = {
+        guest: isFirewall
+            ? ['PUT /nodes/{node}/qemu/{vmid}/firewall/options', { vmid: name }]
+            : [
+                  `PUT /nodes/{node}/${findGuest(name)?.type ?? 'qemu'}/{vmid}/config`,
+                  { ...settings, vmid: name },
+              ],
+        node: ['PUT /nodes/{node}/firewall/options', { node: name }],
+        vnet: ['PUT /cluster/sdn/vnets/{vnet}/firewall/options', { vnet: name }],
+        firewall: ['PUT /cluster/firewall/options'],
+        'security-group': ['PUT /cluster/firewall/groups/{group}/{pos}'],
+        job: ['PUT /cluster/backup/{id}'],
+        replication: ['PUT /cluster/replication/{id}', { id: name }],
+        storage: ['PUT /storage/{storage}'],
+        'metric-server': ['PUT /cluster/metrics/server/{id}'],
+        permission: ['PUT /access/acl', { path: `/${name}` }],
+        datacenter: ['PUT /cluster/options'],
+    };
+    return calls[kind] && lacks(...calls[kind]);
+}
+
 /** An undo may cut the user off, like any other change of the firewall. */
 async function undo(entry: Entry): Promise<void> {
     const action = REVERSED[entry.action ?? ''] ?? entry.action;
@@ -312,13 +339,13 @@ function Change({
                 {entry.undoable ? (
                     <Button
                         icon="undo"
-                        refusal={isOutdated ? t('outdated') : undefined}
+                        refusal={undoRefusal(entry) ?? (isOutdated ? t('outdated') : undefined)}
                         onClick={() => void undo(entry)}
                     >
                         {t('undo')}
                     </Button>
                 ) : null}
-                {!entry.blanked && entry.difference?.length && may('/', 'Sys.Modify') ? (
+                {!entry.blanked && entry.difference?.length && may('POST /cluster/changes/{id}/blank') ? (
                     <Menu
                         label={common('more')}
                         kind="plain"

@@ -46,7 +46,7 @@ export default function Deliveries() {
                     cure={{
                         label: t('retry'),
                         run: retry,
-                        refusal: lacks('/mapping/notifications', 'Mapping.Modify'),
+                        refusal: lacks('POST /nodes/{node}/notifications/retry'),
                     }}
                 />
             )}

@@ -26,8 +26,7 @@ export function selectionOfJob(job: Record<string, unknown>): keyof typeof SELEC
 }
 
 export function noBackupStorage(storages: string[]): FormNote | false {
-    if (storages.length === 0 && !may('/storage', 'Datastore.Allocate'))
-        return { text: t('noOwnStorage'), blocks: true };
+    if (storages.length === 0 && !may('POST /storage')) return { text: t('noOwnStorage'), blocks: true };
     const cure = { label: t('addStorage'), href: '/storage?add=1&for=backup' };
     return storages.length === 0 && { text: t('noStorage'), cure, blocks: true };
 }

@@ -26,7 +26,7 @@ import { BackupTabs } from './backup-tabs';
 
 type Run = Api['GET /cluster/backup-info/runs']['out'][number];
 
-const APIS = { jobs: '/cluster/backup', tests: '/cluster/jobs/restore-test' };
+const APIS = { jobs: '/cluster/backup', tests: '/cluster/jobs/restore-test' } as const;
 const RUNS_MS = 3000;
 
 const useRuns = () => useFresh('runs', () => call('GET /cluster/backup-info/runs', {}), RUNS_MS);
@@ -113,7 +113,10 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
         return run && <RunState run={run} />;
     };
     const runNow = ({ id }: Row) => (
-        <Button refusal={lacks('/', 'Sys.Modify')} onClick={() => void runJobNow(api, toText(id))}>
+        <Button
+            refusal={lacks(`POST ${api}/{id}/run`, { id })}
+            onClick={() => void runJobNow(api, toText(id))}
+        >
             {t('runNow')}
         </Button>
     );
@@ -136,7 +139,6 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
                 { title: t('lastRun'), cell: lastRun },
                 { title: t('start'), cell: runNow, minor: true },
             ]}
-            needs={['/', 'Sys.Modify']}
             empty={t(kind === 'jobs' ? 'noJobs' : 'noTests')}
             add={{ ...form, initial: proposedJob(kind, query.value.get('for') ?? '', existing) }}
             edit={({ id }) => ({

@@ -2,11 +2,13 @@
 import { call, request } from '../../app/api';
 import { nameOfSaved, readDeletedGuests, type SavedGuest } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
+import { lacks } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
 import { isOn, toText } from '../../core/schema';
 import { formatValue } from '../../forms/answer';
 import type { Row } from '../../forms/data';
 import { Section, type RowAction } from '../../forms/section';
+import type { Method } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { previewedRemoval } from '../../ui/preview';
 import { t as files } from '../../texts/backup-files';
@@ -40,11 +42,15 @@ export function BackupState({ row }: { row: Row }) {
 
 /** `vmid` is the guest that a restore can replace; by default the one in the name of the backup. */
 export function backupActions(node: string, vmid?: number): RowAction[] {
+    const refusal =
+        (method: Method) =>
+        ({ volid }: Row) =>
+            lacks(method, { node, volume: volid });
     // prettier-ignore
     return [
-        { name: 'restore', icon: 'restart', label: t('restore'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
-        { name: 'files', icon: 'find', label: files('files'), wide: true, view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
-        { name: 'configuration', icon: 'list', label: t('configuration'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
+        { name: 'restore', icon: 'restart', label: t('restore'), refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
+        { name: 'files', icon: 'find', label: files('files'), refusal: refusal('GET /nodes/{node}/storage/{storage}/file-restore/list'), wide: true, view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
+        { name: 'configuration', icon: 'list', label: t('configuration'), refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
     ];
 }
 
@@ -102,7 +108,12 @@ export function StorageBackups({ node, storage }: { node: string; storage: strin
             {...backupChanges(node)}
             actions={backupActions(node)}
         >
-            <Button onClick={() => pruneStorage(node, storage)}>{t('prune')}</Button>
+            <Button
+                refusal={lacks('DELETE /nodes/{node}/storage/{storage}/prunebackups', { node, storage })}
+                onClick={() => pruneStorage(node, storage)}
+            >
+                {t('prune')}
+            </Button>
         </Section>
     );
 }

@@ -1,9 +1,10 @@
 // The views of one backup in the side panel: the form that restores it, and its configuration.
 import { request } from '../../app/api';
 import { requestGuest } from '../../app/guest-calls';
+import { neededPool } from '../../app/guest-pools';
 import { call } from '../../app/methods';
 import { findGuest } from '../../app/resources';
-import { lacks } from '../../app/rights';
+import { lacksOn } from '../../app/rights';
 import { requestWithWarnings } from '../../app/tasks';
 import { useLoad } from '../../app/use-api';
 import { parseGuestFile } from '../../core/backup';
@@ -69,7 +70,7 @@ function obstacleToReplace(guest: Guest, node: string): FormNote | undefined {
         return { text: t('otherNode', { name: nameOf(guest), node: guest.node }), cure, blocks: true };
     }
     if (guest.status === 'stopped') return undefined;
-    const refusal = lacks(`/vms/${guest.vmid}`, 'VM.PowerMgmt');
+    const refusal = lacksOn(guest, 'POST ~/status/shutdown');
     const cure = { label: t('shutDown'), run: () => void shutDown(guest), refusal };
     return { text: t('stillRuns', { name: nameOf(guest) }), cure, blocks: true };
 }
@@ -159,7 +160,13 @@ function RestoreForm(plan: Plan) {
                 how: { type: 'string' },
                 ...(!isVm && { unprivileged: { type: 'boolean', default: isOn(saved.unprivileged) } }),
             }}
-            initial={{ how: 'new', vmid: freeId, unique: '1', storage }}
+            initial={{
+                how: 'new',
+                vmid: freeId,
+                pool: neededPool(freeId, plan.original?.pool),
+                unique: '1',
+                storage,
+            }}
             first={['how', 'vmid', 'name', 'hostname', 'display-name', 'storage', 'start']}
             only={INPUTS}
             labels={{ how: t('restore'), vmid: t('restoreAs'), storage: t('restoreTo') }}

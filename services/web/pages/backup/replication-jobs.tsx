@@ -141,6 +141,7 @@ export function ReplicationJobs({ node, vmid }: Scope) {
             api="/cluster/replication"
             id="id"
             read={() => readJobs({ node, vmid })}
+            facts={() => ({ vmid })}
             columns={[
                 'id',
                 { title: t('state'), cell: (row) => <State row={row} /> },
@@ -151,7 +152,6 @@ export function ReplicationJobs({ node, vmid }: Scope) {
                 'comment',
             ]}
             first={['guest', 'target', 'schedule', 'rate', 'comment', 'disable']}
-            needs={vmid ? [`/vms/${vmid}`, 'VM.Replicate'] : undefined}
             empty={t('noJobs')}
             add={newJob(vmid, (guest) => obstacles(guest)?.data)}
             edit={() => ({ hide: ['source', 'remove_job'] })}

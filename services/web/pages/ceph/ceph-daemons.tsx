@@ -10,7 +10,7 @@ import { Section, type RowAction } from '../../forms/section';
 import { Button } from '../../ui/button';
 import { Note } from '../../ui/note';
 import { t } from '../../texts/ceph';
-import { CEPH, NEEDS, anyNode } from './ceph-shared';
+import { CEPH, anyNode } from './ceph-shared';
 
 const ID_PARAMETERS = { mon: 'monid', mgr: 'id', mds: 'name' };
 type Kind = keyof typeof ID_PARAMETERS;
@@ -34,7 +34,6 @@ export function powerActions(daemonOf: (row: Row) => string, runs: (row: Row) =>
         icon: name === 'start' ? 'play' : name,
         label: t(name),
         applies: (row) => Boolean(row.host) && runs(row) !== (name === 'start'),
-        refusal: lacks(...NEEDS),
         form: (row) => ({
             method: `POST ${CEPH}/${name}`,
             fixed: { node: toText(row.host), service: daemonOf(row) },
@@ -49,7 +48,11 @@ export function powerActions(daemonOf: (row: Row) => string, runs: (row: Row) =>
 
 export function RollingButton() {
     return (
-        <Button icon="restart" refusal={lacks(...NEEDS)} onClick={() => openPanel({ action: 'roll' })}>
+        <Button
+            icon="restart"
+            refusal={lacks('POST /cluster/ceph/restart-bulk')}
+            onClick={() => openPanel({ action: 'roll' })}
+        >
             {t('restartAll')}
         </Button>
     );
@@ -90,7 +93,6 @@ export function Daemons({ kind }: { kind: Kind }) {
         name: 'destroy',
         icon: 'trash',
         label: t('destroy'),
-        refusal: lacks(...NEEDS),
         form: (row) => ({
             method: `DELETE ${CEPH}/${kind}/{${id}}`,
             fixed: { node: anyNode(), [id]: toText(row.name) },
@@ -114,7 +116,6 @@ export function Daemons({ kind }: { kind: Kind }) {
                 { title: t('address'), cell: (row) => toText(row.addr).replace(/\/\d+$/, ''), minor: true },
                 { title: t('version'), cell: (row) => toText(row.ceph_version_short), minor: true },
             ]}
-            needs={NEEDS}
             empty={t(`${kind}Empty`)}
             add={{
                 fixed: {},

@@ -1,6 +1,5 @@
 // The OSDs of Ceph, drawn in their hosts.
 import { useState } from 'preact/hooks';
-import { lacks } from '../../app/rights';
 import { toText } from '../../core/schema';
 import { Answer } from '../../forms/answer';
 import { nodeNames } from '../../forms/choices';
@@ -14,7 +13,7 @@ import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/ceph';
 import { formatBytes } from '../../words/format';
 import { RollingButton, Safety, powerActions, rollingPanel } from './ceph-daemons';
-import { CEPH, NEEDS, anyNode, lacksDisks } from './ceph-shared';
+import { CEPH, anyNode } from './ceph-shared';
 import { FreeDisks, readDisks, stablePath } from '../storage/disk-forms';
 import '../storage/disks.css';
 
@@ -103,7 +102,6 @@ function osdActions(): RowAction[] {
         icon,
         label,
         applies,
-        refusal: lacks(...NEEDS),
         form: (row) => ({
             method: `POST ${OSD}/${name}`,
             fixed: fixed(row),
@@ -129,7 +127,6 @@ function osdActions(): RowAction[] {
             label: t('replace'),
             note: t('replaceNote'),
             applies: (row) => !!row.host,
-            refusal: lacksDisks(),
             form: (row) => ({
                 method: `POST ${OSD}/replace`,
                 fixed: { ...fixed(row), node: toText(row.host) },
@@ -142,7 +139,6 @@ function osdActions(): RowAction[] {
             icon: 'trash',
             label: t('destroy'),
             applies: (row) => !row.in && !isUp(row),
-            refusal: lacksDisks(),
             form: (row) => ({
                 method: `DELETE ${OSD}`,
                 fixed: fixed(row),
@@ -176,7 +172,6 @@ export function Osds() {
             id="name"
             columns={['name']}
             layout={(rows, controls) => <Hosts rows={rows} controls={controls} />}
-            needs={NEEDS}
             empty={t('noOsds')}
             add={{
                 method: `POST ${CEPH}/osd`,

@@ -1,6 +1,5 @@
 // The pools of Ceph, and the file systems on them.
 import { request } from '../../app/api';
-import { lacks } from '../../app/rights';
 import { toText, type Values } from '../../core/schema';
 import { useFreshApi, type Row } from '../../forms/data';
 import { Section, type RowAction } from '../../forms/section';
@@ -9,7 +8,7 @@ import { Meter } from '../../ui/parts';
 import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/ceph';
 import { formatBytes } from '../../words/format';
-import { CEPH, NEEDS, anyNode, mayEditStorages } from './ceph-shared';
+import { CEPH, anyNode, mayEditStorages } from './ceph-shared';
 
 const OWN_POOLS = ['.mgr', 'device_health_metrics'];
 
@@ -27,7 +26,6 @@ function destruction(
         icon: 'trash',
         label: t('destroy'),
         applies: (row) => !OWN_POOLS.includes(toText(row[id])),
-        refusal: lacks(...NEEDS),
         form: (row) => {
             const name = toText(row[id]);
             const method = `DELETE ${CEPH}/${kind}/{name}`;
@@ -101,7 +99,6 @@ export function Pools() {
                 { title: t('rule'), cell: (row) => toText(row.crush_rule_name), minor: true },
             ]}
             first={['name', 'size', 'min_size', 'crush_rule', 'pg_autoscale_mode', 'add_storages']}
-            needs={NEEDS}
             empty={t('noPools')}
             add={{
                 ...form,
@@ -138,7 +135,6 @@ export function FileSystems() {
                 { title: t('metadataPool'), cell: (row) => toText(row.metadata_pool), minor: true },
             ]}
             first={['name', 'add-storage']}
-            needs={NEEDS}
             empty={t('noFileSystems')}
             add={{
                 initial: { pg_num: '32', 'add-storage': mayEditStorages() ? '1' : '0' },

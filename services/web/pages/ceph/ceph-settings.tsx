@@ -1,6 +1,6 @@
 // The flags, placement rules, configuration and log of Ceph.
 import { request } from '../../app/api';
-import { lacks } from '../../app/rights';
+import { may } from '../../app/rights';
 import { query } from '../../app/router';
 import { toText } from '../../core/schema';
 import { runChange, useFresh, useFreshApi, type Row } from '../../forms/data';
@@ -9,7 +9,7 @@ import { SubtabLinks } from '../../forms/subtabs';
 import { confirm } from '../../ui/dialog';
 import { Card, Loaded } from '../../ui/parts';
 import { t } from '../../texts/ceph';
-import { CEPH, LIVE_MS, NEEDS, anyNode } from './ceph-shared';
+import { CEPH, LIVE_MS, anyNode } from './ceph-shared';
 
 const DATABASE = `${CEPH}/cfg/db`;
 const LOG_LINES = 200;
@@ -36,7 +36,7 @@ function Flags() {
                                     <input
                                         type="checkbox"
                                         checked={!!flag.value}
-                                        disabled={!!lacks(...NEEDS)}
+                                        disabled={!may('PUT /cluster/ceph/flags/{flag}')}
                                         onClick={toggle(flag)}
                                     />
                                     <span>
@@ -66,7 +66,6 @@ function Rules() {
                 { title: t('failureDomain'), cell: (row) => toText(row['failure-domain']) },
                 { title: t('deviceClass'), cell: (row) => toText(row['device-class']), minor: true },
             ]}
-            needs={NEEDS}
             add={{
                 labels: { 'failure-domain': t('failureDomain'), 'device-class': t('deviceClass') },
                 suggestions: {
@@ -99,7 +98,6 @@ function Database() {
                 { title: t('section'), cell: (row) => toText(row.who) },
                 { title: t('value'), cell: (row) => toText(row.value) },
             ]}
-            needs={NEEDS}
             add={{
                 method: `PUT ${DATABASE}`,
                 labels: { section: t('section'), value: t('value') },
@@ -110,7 +108,10 @@ function Database() {
                 fixed: addressOf(row),
                 labels: { value: t('value') },
             })}
-            remove={(row) => ({ call: () => request(`PUT ${DATABASE}`, addressOf(row)) })}
+            remove={(row) => ({
+                call: () => request(`PUT ${DATABASE}`, addressOf(row)),
+                calls: [`PUT ${DATABASE}`, addressOf(row)],
+            })}
         />
     );
 }

@@ -1,6 +1,7 @@
 // The setup of Ceph: its choices, and the plan that follows from them.
 import { useEffect, useState } from 'preact/hooks';
 import { request } from '../../app/api';
+import { lacks } from '../../app/rights';
 import { go } from '../../app/router';
 import { splitList, type Values } from '../../core/schema';
 import { useFreshApi } from '../../forms/data';
@@ -11,7 +12,6 @@ import { Note } from '../../ui/note';
 import { Card, Loaded } from '../../ui/parts';
 import { t } from '../../texts/ceph';
 import { formatBytes } from '../../words/format';
-import { lacksDisks } from './ceph-shared';
 
 const SETUP = '/cluster/ceph/setup';
 const TYPING_MS = 600;
@@ -137,7 +137,7 @@ function FirstPlan() {
 }
 
 export function Setup() {
-    const refusal = lacksDisks();
+    const refusal = lacks('POST /cluster/ceph/setup');
     return (
         <div class="page ceph-setup">
             <Card title={t('setUp')}>

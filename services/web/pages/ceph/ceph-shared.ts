@@ -1,10 +1,9 @@
 // What the views of Ceph share.
-import { lacks } from '../../app/rights';
+import { may } from '../../app/rights';
 import { resourcesOf } from '../../app/resources';
 import type { Api } from '../../gen/api';
 
 export const CEPH = '/nodes/{node}/ceph';
-export const NEEDS: [string, string] = ['/', 'Sys.Modify'];
 export const LIVE_MS = 2000;
 
 export type Overview = Api['GET /cluster/ceph/overview']['out'];
@@ -15,6 +14,4 @@ export function anyNode(): string {
     return (nodes.find(({ status }) => status === 'online') ?? nodes[0])?.node ?? 'localhost';
 }
 
-/** The refusal for a change of disks. */
-export const lacksDisks = () => lacks(...NEEDS) ?? lacks('/', 'Permissions.Modify');
-export const mayEditStorages = () => !lacks('/storage', 'Datastore.Allocate');
+export const mayEditStorages = () => may('POST /storage');

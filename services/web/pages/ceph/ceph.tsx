@@ -1,5 +1,5 @@
 // Ceph on the disks of the nodes. Without it, the place shows the setup.
-import { mayAnywhere } from '../../app/rights';
+import { may } from '../../app/rights';
 import { useFreshApi } from '../../forms/data';
 import { t as common } from '../../texts/common';
 import { Empty, Head, Loaded, Tabs } from '../../ui/parts';
@@ -41,7 +41,7 @@ function CephTabs({ current = 'overview' }: { current?: string }) {
 }
 
 export default function Ceph({ params }: PlaceProps) {
-    const back = mayAnywhere('Datastore.') && (
+    const back = may('GET /nodes/{node}/storage/{storage}/status') && (
         <a class="underlined" href="/storage">
             {common('storage')}
         </a>

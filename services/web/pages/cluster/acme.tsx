@@ -100,7 +100,6 @@ function Accounts() {
             api="/cluster/acme/account"
             id="name"
             columns={['name']}
-            needs={['/', 'Sys.Modify']}
             empty={t('noAccount')}
             add={add}
             edit={(row) => ({
@@ -175,7 +174,6 @@ function Plugins() {
                 'disable',
             ]}
             first={['id', 'api', ...NSUPDATE.slice(0, 3), ...ofScripts, 'data', 'validation-delay']}
-            needs={['/', 'Sys.Modify']}
             empty={t('noPlugins')}
             add={{ ...form, fixed: { type: 'dns' }, initial: { api: 'nsupdate' } }}
             edit={(row) => ({

@@ -1,5 +1,6 @@
 // Lists damaged guests with their repair, and moves or forgets the guests of a removed node.
 import { call, type Result } from '../../app/methods';
+import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { runChange, useFreshApi } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
@@ -9,7 +10,7 @@ import { confirm } from '../../ui/dialog';
 import { Card, Facts, Loaded } from '../../ui/parts';
 import { previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/cluster';
-import { lacksClusterRights, otherNodes } from '../node/node-actions';
+import { otherNodes } from '../node/node-actions';
 
 type Report = Result<'GET /cluster/check'>;
 type Finding = NonNullable<Report['findings']>[number];
@@ -25,7 +26,7 @@ async function forget(vmid: number): Promise<void> {
 function FindingCard({ finding }: { finding: Finding }) {
     const vmid = Number(finding.vmid);
     const commands = finding.commands?.join('\n');
-    const refusal = lacksClusterRights();
+
     return (
         <Card title={`${vmid} · ${finding.node} · ${finding.problem}`}>
             <div class="stack">
@@ -35,13 +36,16 @@ function FindingCard({ finding }: { finding: Finding }) {
                 <div class="row">
                     {commands && <CopyButton text={commands} />}
                     <Button
-                        refusal={refusal}
+                        refusal={lacks('PUT /cluster/config/guests/{vmid}')}
                         onClick={() => openPanel({ action: 'assign', for: String(vmid) })}
                     >
                         {t('assign')}
                     </Button>
                     {finding.problem === 'removed-node' && (
-                        <Button refusal={refusal} onClick={() => forget(vmid)}>
+                        <Button
+                            refusal={lacks('DELETE /cluster/config/guests/{vmid}')}
+                            onClick={() => forget(vmid)}
+                        >
                             {t('forget')}
                         </Button>
                     )}

@@ -1,9 +1,11 @@
 // The forms that change the membership of the cluster, and those for its configuration backup.
+import { lacks } from '../../app/rights';
 import { go } from '../../app/router';
 import { placeOfTask } from '../../core/task';
 import { FormPanel } from '../../forms/form';
 import { closePanel } from '../../forms/panel';
 import type { FormSpec } from '../../forms/use-form';
+import type { Method } from '../../gen/api';
 import { CopyButton } from '../../ui/button';
 import { Note } from '../../ui/note';
 import { t } from '../../texts/cluster';
@@ -110,9 +112,15 @@ function backupForms(): Record<string, ClusterForm> {
     return { backup: form('backup'), restore: { ...form('restore'), question } };
 }
 
+const formsOf = (node: string) => ({ ...joinForms(), ...memberForms(node), ...backupForms() });
+
+export function clusterRefusal(action: string): string | undefined {
+    return lacks(formsOf('')[action].method as Method);
+}
+
 /** Returns the side panel for ?action=NAME. `node` is the node that serves the page. */
 export function clusterPanel(action: string, node: string) {
-    const forms = { ...joinForms(), ...memberForms(node), ...backupForms() };
+    const forms = formsOf(node);
     if (!Object.hasOwn(forms, action)) return undefined;
     const { warning, ...form } = forms[action];
     return (

@@ -1,6 +1,5 @@
 // The options of the cluster.
 import { request, requestAnswer } from '../../app/api';
-import { lacks } from '../../app/rights';
 import { formatProperty } from '../../core/property';
 import { toText, toValues } from '../../core/schema';
 import { useFresh, type Row } from '../../forms/data';
@@ -92,7 +91,6 @@ export default function ClusterOptions() {
                         }
                         values={toValues(options)}
                         reread={readOptions}
-                        refusal={lacks('/', 'Sys.Modify')}
                     />
                 )}
             </Loaded>

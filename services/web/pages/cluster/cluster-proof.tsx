@@ -22,7 +22,6 @@ import { Checks, type Proof } from './cluster-proof-checks';
 type Plan = Result<'GET /cluster/proof/plan'>;
 type Step = NonNullable<Plan['steps']>[number];
 
-const PRIVILEGES = ['Sys.Modify', 'VM.Allocate', 'Datastore.AllocateSpace'];
 const TONES: Record<string, 'info' | 'bad'> = { ok: 'info', failed: 'bad' };
 
 function describeStep({ area, finding, storage = '', guest, backup, target, snapshots }: Step): string {
@@ -144,10 +143,7 @@ function Summary({
 
 export function ClusterProof() {
     const result = useFresh('proof', () => call('GET /cluster/proof', {}), 3000);
-    const refusal =
-        result.data?.state === 'running'
-            ? t('running')
-            : PRIVILEGES.map((name) => lacks('/', name)).find(Boolean);
+    const refusal = result.data?.state === 'running' ? t('running') : lacks('POST /cluster/proof');
     const button = (
         <Button kind="main" refusal={refusal} onClick={() => openPanel({ action: 'prove' })}>
             {t('prove')}

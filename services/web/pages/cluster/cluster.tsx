@@ -1,6 +1,7 @@
 // The cluster: its state, its witness, its associates and its configuration backup.
 import type { ComponentChildren } from 'preact';
 import { call, type Result } from '../../app/methods';
+import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { useCall } from '../../app/use-api';
 import { runChange } from '../../forms/data';
@@ -13,12 +14,11 @@ import { BytesMeter } from '../../ui/usage';
 import { t } from '../../texts/cluster';
 import { t as common } from '../../texts/common';
 import { t as nodes } from '../../texts/nodes';
-import { clusterPanel, showToken } from './cluster-forms';
-import { lacksClusterRights } from '../node/node-actions';
+import { clusterPanel, clusterRefusal, showToken } from './cluster-forms';
 
 function button(action: string, label: string) {
     return (
-        <Button refusal={lacksClusterRights()} onClick={() => openPanel({ action })}>
+        <Button refusal={clusterRefusal(action)} onClick={() => openPanel({ action })}>
             {label}
         </Button>
     );
@@ -65,7 +65,7 @@ function Membership({ rows }: { rows: Result<'GET /cluster/status'> }) {
             <div class="row">
                 {button('token', nodes('addNode'))}
                 {cluster.witness ? (
-                    <Button refusal={lacksClusterRights()} onClick={removeWitness}>
+                    <Button refusal={lacks('DELETE /cluster/config/qdevice')} onClick={removeWitness}>
                         {t('removeWitness')}
                     </Button>
                 ) : (
@@ -112,7 +112,6 @@ export function Associates() {
             item="/cluster/config/associates/{hostname}"
             id="name"
             columns={['name', 'address', 'role']}
-            needs={['/', 'Sys.Modify']}
             empty={t('noAssociates')}
             add={{ verb: nodes('makeToken'), result: showToken(t('associateToken')) }}
             remove={() => ({ lost: [t('associateLost')] })}

@@ -30,7 +30,7 @@ const NO_FACTS: ClusterFacts = { status: [], ha: [], runs: [], uncovered: [] };
 async function readFacts() {
     let incomplete = false;
     const read = async <T,>(list: () => Promise<T[]>): Promise<T[]> => {
-        if (!may('/', 'Sys.Audit')) return [];
+        if (!may('GET /cluster/status')) return [];
         // Proxmox VE lacks some of these methods.
         const rows = await list().catch((error) => (!isLocal && error.status === 501 ? [] : undefined));
         incomplete ||= rows === undefined;

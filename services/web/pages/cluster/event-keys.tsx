@@ -27,7 +27,6 @@ function KeyList() {
                 { title: t('created'), cell: (row) => formatValue('ctime', row.created), minor: true },
             ]}
             first={['name', 'public-key']}
-            needs={['/', 'Sys.Modify']}
             empty={t('empty')}
             add={{ result: showKeys, labels: { 'public-key': t('publicKey') } }}
             remove={() => ({ lost: [t('lost')] })}

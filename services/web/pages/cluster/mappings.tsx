@@ -40,7 +40,6 @@ function Mappings({ kind }: { kind: MappingKind }) {
             id="id"
             columns={['id', { title: labelOf('map'), cell: entries }, 'description']}
             first={['id', 'map', 'description']}
-            needs={[`/mapping/${kind}`, 'Mapping.Modify']}
             empty={t('noMappings')}
             add={{ ...form, initial: { map: `node=${nodeNames()[0]}` } }}
             edit={(row) => ({ ...form, reread: () => read(toText(row.id)) })}
@@ -58,7 +57,6 @@ function CpuModels() {
             id="cputype"
             columns={['cputype', 'reported-model', 'flags']}
             first={['cputype', 'reported-model', 'flags']}
-            needs={['/mapping/cpu', 'Mapping.Modify']}
             empty={t('noModels')}
             remove={removal}
         />

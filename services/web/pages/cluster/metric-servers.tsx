@@ -66,7 +66,6 @@ export default function MetricServers() {
                     { title: t('state'), cell: (row) => <State row={row} /> },
                 ]}
                 first={['id', 'type', 'server', 'port', ...INFLUX, ...GRAPHITE, ...OTEL, 'disable']}
-                needs={['/', 'Sys.Modify']}
                 empty={t('noServers')}
                 add={{
                     initial: (values) => ({ type: 'influxdb', port: usualPort(values) }),

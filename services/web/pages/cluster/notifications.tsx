@@ -3,6 +3,7 @@ import { call, request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { parseFieldRule } from '../../core/matcher';
+import type { Params } from '../../core/request';
 import { splitList } from '../../core/schema';
 import { runChange, useFresh, type Row } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
@@ -10,6 +11,7 @@ import { closePanel } from '../../forms/panel';
 import { Section } from '../../forms/section';
 import { Subtabs } from '../../forms/subtabs';
 import { ChosenType, chosenType, TypeCards } from '../../forms/type-cards';
+import type { Method } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { Loaded, type Column } from '../../ui/parts';
 import { t as forms } from '../../texts/forms';
@@ -29,7 +31,6 @@ import type { PlaceProps } from '../places';
 import { SettingsTabs } from './settings-tabs';
 
 const ENDPOINTS = '/cluster/notifications/endpoints';
-const NEEDS: [string, string] = ['/mapping/notifications', 'Mapping.Modify'];
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 
 const readTargets = () => call('GET /cluster/notifications/targets', {});
@@ -73,7 +74,7 @@ function targetState(rules: Row[] | undefined, taken: string[]): Column<Row> {
         return (
             <div class="row">
                 <span class="warn">{t('noRule')}</span>
-                <Button refusal={lacks(...NEEDS)} onClick={add}>
+                <Button refusal={lacks(method as Method)} onClick={add}>
                     {t('sendHere')}
                 </Button>
             </div>
@@ -90,6 +91,7 @@ function removalOf({ name: id, type }: Row, rules: Row[]) {
     const own = users.length === 1 && isOwn(users[0]) ? String(users[0].name) : undefined;
     return {
         ...(own && { lost: [forms('itsSettings'), t('losesRule', { name: own })] }),
+        calls: [`DELETE ${ENDPOINTS}/${type}/{name}` as Method, { name }] as [Method, Params],
         call: async () => {
             if (own) await call('DELETE /cluster/notifications/matchers/{name}', { name: own });
             return request(`DELETE ${ENDPOINTS}/${type}/{name}`, { name });
@@ -116,7 +118,6 @@ function Targets() {
             title={t('targets')}
             api="/cluster/notifications/targets"
             id="name"
-            needs={NEEDS}
             chooser={!newType && <TypeCards groups={targetTypes()} />}
             addIntro={newType && <ChosenType type={newType} />}
             add={newType ? newTargetForm(newType, taken) : { method: `POST ${ENDPOINTS}/smtp` }}
@@ -130,7 +131,14 @@ function Targets() {
                 'comment',
                 {
                     title: t('test'),
-                    cell: ({ name }) => <Button onClick={() => test(String(name))}>{t('test')}</Button>,
+                    cell: ({ name }) => (
+                        <Button
+                            refusal={lacks('POST /cluster/notifications/targets/{name}/test')}
+                            onClick={() => test(String(name))}
+                        >
+                            {t('test')}
+                        </Button>
+                    ),
                 },
             ]}
             remove={(row) => row.origin !== 'builtin' && removalOf(row, rules ?? [])}
@@ -190,7 +198,6 @@ function Matchers() {
             title={t('matchers')}
             api="/cluster/notifications/matchers"
             id="name"
-            needs={NEEDS}
             add={form}
             edit={(row) => ({ ...form, current: valuesOf(row) })}
             remove={({ origin }) => origin !== 'builtin' && {}}

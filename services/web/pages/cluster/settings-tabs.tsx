@@ -1,10 +1,8 @@
 // The second row of tabs in the settings of the datacenter.
-import { mayAnywhere } from '../../app/rights';
 import { FoldingTabs, type SubtabLink } from '../../forms/subtabs';
 import type { Probe } from '../../forms/use-unused';
 import { t as places } from '../../texts/places';
 import { t } from '../../texts/sections';
-import { ACCESS_NEEDS } from '../places';
 
 const PROBES: Record<string, Probe> = {
     '/settings/metrics': '/cluster/metrics/server',
@@ -14,16 +12,30 @@ const PROBES: Record<string, Probe> = {
 };
 
 export function SettingsTabs({ current }: { current: string }) {
-    const links: (SubtabLink & { needs: string[] })[] = [
-        { href: '/settings', title: t('options'), needs: ['Sys.Audit'] },
-        { href: '/settings/images', title: places('imageSources'), needs: ['Sys.Audit'] },
-        { href: '/notifications/targets', title: places('notifications'), needs: ['Mapping.'], apart: true },
-        { href: '/notifications/matchers', title: t('notificationRules'), needs: ['Mapping.'] },
-        { href: '/settings/metrics', title: places('metrics'), needs: ['Sys.Audit'], apart: true },
-        { href: '/access/event-keys', title: places('eventKeys'), needs: ACCESS_NEEDS },
-        { href: '/settings/acme', title: 'ACME', needs: ['Sys.Modify'], apart: true },
-        { href: '/settings/acme/dns', title: places('acmeDns'), needs: ['Sys.Modify'] },
+    const links: SubtabLink[] = [
+        { href: '/settings', title: t('options'), needs: 'GET /cluster/options' },
+        { href: '/settings/images', title: places('imageSources'), needs: 'GET /cluster/image-sources' },
+        {
+            href: '/notifications/targets',
+            title: places('notifications'),
+            needs: 'GET /cluster/notifications/targets',
+            apart: true,
+        },
+        {
+            href: '/notifications/matchers',
+            title: t('notificationRules'),
+            needs: 'GET /cluster/notifications/matchers',
+        },
+        {
+            href: '/settings/metrics',
+            title: places('metrics'),
+            needs: 'GET /cluster/metrics/server',
+            apart: true,
+        },
+        { href: '/access/event-keys', title: places('eventKeys'), needs: 'GET /cluster/events/keys' },
+        { href: '/settings/acme', title: 'ACME', needs: 'GET /cluster/acme/account/{name}', apart: true },
+        { href: '/settings/acme/dns', title: places('acmeDns'), needs: 'GET /cluster/acme/plugins' },
     ];
-    const listed = links.filter(({ needs }) => mayAnywhere(...needs));
-    return <FoldingTabs probes={PROBES} label={places('settings')} links={listed} current={current} />;
+
+    return <FoldingTabs probes={PROBES} label={places('settings')} links={links} current={current} />;
 }

@@ -1,9 +1,10 @@
 // The form that launches a guest from the chosen image. The node applies the preset.
 import { useRef } from 'preact/hooks';
 import { ApiError, call, describeError, request } from '../../app/api';
+import { neededPool } from '../../app/guest-pools';
 import { refresh } from '../../app/live';
 import { resourcesOf } from '../../app/resources';
-import { may, permissions } from '../../app/rights';
+import { may } from '../../app/rights';
 import { go } from '../../app/router';
 import { stored } from '../../app/settings';
 import { useCall, useLoad } from '../../app/use-api';
@@ -77,6 +78,7 @@ interface Facts extends Choice {
     /** The bridges and vnets that take no VLAN. */
     untagged: string[];
     previews: Previews;
+    needsDownload: boolean;
     /** Why the node cannot download the image. */
     offline?: unknown;
     /** Offers to allow the address of the image's server. */
@@ -87,16 +89,6 @@ const nameInput = ({ kind }: Choice) => (kind === 'vm' ? 'name' : 'hostname');
 const keyInput = ({ kind }: Choice) => (kind === 'vm' ? 'sshkeys' : 'ssh-public-keys');
 const starts = (values: Values) => isOn(values.start || '1');
 const isWindows = (values: Values) => values.preset?.startsWith('windows') ?? false;
-
-/** A user who may create guests only in pools gets the first of them. */
-export function neededPool(vmid: string): string {
-    if (may(`/vms/${vmid}`, 'VM.Allocate')) return '';
-    const paths = Object.keys(permissions.value ?? {});
-    return (
-        paths.find((path) => path.startsWith('/pool/') && may(path, 'VM.Allocate'))?.slice('/pool/'.length) ??
-        ''
-    );
-}
 
 function propose(facts: Facts, edits: Values): Values {
     const { kind, stock, imageKind } = facts;
@@ -179,7 +171,7 @@ function absentOf(facts: Facts, values: Values): string[] {
         ...(facts.imageKind === 'iso' ? cloudInit : []),
         ...(takesAddress(facts, values) ? [] : ['address', 'gateway']),
         ...(facts.untagged.includes(values.bridge) ? ['vlan'] : []),
-        ...(may('/', 'Sys.Console') ? [] : ['ha-managed']),
+        ...(may('POST /cluster/ha/resources') ? [] : ['ha-managed']),
     ];
 }
 
@@ -405,6 +397,7 @@ function Form(given: Omit<Facts, 'previews'>) {
             title={t('newOf', { title: titleOf(facts) })}
             verbFor={(values) => t(starts(values) ? 'launch' : 'createOnly')}
             fixed={{ node: stock.node }}
+            facts={{ download: facts.needsDownload ? '1' : '', pull: imageKind === 'oci' ? '1' : '' }}
             groups={groupsOf(facts)}
             initial={(edits) => initialOf(facts, edits)}
             toRequest={(values) => requestOf(facts, values)}
@@ -445,7 +438,10 @@ export function LaunchForm(choice: Choice) {
     const question = { node, image, kind: listed?.kind ?? kind };
     const check = useLoad(
         `${node} ${needsDownload}`,
-        async () => needsDownload && call('GET /nodes/{node}/images/check', question),
+        async () =>
+            needsDownload &&
+            may('GET /nodes/{node}/images/check') &&
+            call('GET /nodes/{node}/images/check', question),
     );
     const isOffline = check.error !== undefined;
     const refused = useLoad(
@@ -462,7 +458,7 @@ export function LaunchForm(choice: Choice) {
         <Loaded from={presets}>
             {(found) => (
                 <Form
-                    {...{ ...choice, imageKind, listed, vmid, bridges, untagged }}
+                    {...{ ...choice, imageKind, listed, needsDownload, vmid, bridges, untagged }}
                     presets={found}
                     offline={check.error}
                     refusal={refused ? refusalNote(refused, check.reload) : undefined}

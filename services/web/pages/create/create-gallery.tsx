@@ -2,9 +2,10 @@
 import { useState } from 'preact/hooks';
 import { call } from '../../app/api';
 import { resourcesOf } from '../../app/resources';
-import { may } from '../../app/rights';
+import { lacks, lacksOn, may } from '../../app/rights';
 import { go, setQuery } from '../../app/router';
 import { fileOf, isDriverIso, searchTiles, type GuestKind, type Tile } from '../../core/guest/gallery';
+import type { Guest } from '../../core/resource';
 import { runChange } from '../../forms/data';
 import { Icon, type IconName } from '../../ui/icon';
 import { Note } from '../../ui/note';
@@ -28,6 +29,8 @@ interface Shelf {
 
 type Props = { kind: GuestKind; stock: Stock };
 
+const STORAGE = 'POST /nodes/{node}/storage/{storage}';
+
 function addressOf({ kind, stock }: Props, params: Record<string, string>): string {
     return `/create/${kind}?${new URLSearchParams({ node: stock.node, ...params })}`;
 }
@@ -45,6 +48,7 @@ function catalogueTiles(props: Props, kind: string = props.kind): Tile[] {
             href: addressOf(props, { image: image.id! }),
             words: image.id,
             hidden: !image.featured,
+            refusal: image.volid ? undefined : lacks('GET /nodes/{node}/images/check'),
         }));
 }
 
@@ -64,13 +68,18 @@ function volumeTiles(props: Props, volumes: string[]): Tile[] {
 }
 
 function templateTiles(kind: GuestKind): Tile[] {
-    return resourcesOf(kind === 'vm' ? 'qemu' : 'lxc')
+    return (resourcesOf(kind === 'vm' ? 'qemu' : 'lxc') as Guest[])
         .filter((guest) => guest.template)
-        .map(({ name, vmid }) => ({
-            title: name,
-            detail: t('cloneIt', { vmid }),
-            href: `/guest/${vmid}?action=clone`,
+        .map((guest) => ({
+            title: guest.name,
+            detail: t('cloneIt', { vmid: guest.vmid }),
+            href: `/guest/${guest.vmid}?action=clone`,
+            refusal: lacksOn(guest, 'POST ~/clone'),
         }));
+}
+
+function transferRefusal({ stock: { node } }: Props, action?: string): string | undefined {
+    return action && lacks(`${STORAGE}/${action === 'upload' ? 'upload' : 'download-url'}`, { node });
 }
 
 function vmShelves(props: Props): Shelf[] {
@@ -78,6 +87,7 @@ function vmShelves(props: Props): Shelf[] {
         title,
         detail,
         href: addressOf(props, params),
+        refusal: transferRefusal(props, params.action),
     });
     const installers = [
         tile(t('windows'), t('windowsDetail'), { preset: 'windows-11' }),
@@ -122,16 +132,19 @@ function containerShelves(props: Props): Shelf[] {
             detail: t('ociDetail'),
             href: addressOf(props, { preset: 'container' }),
             words: 'docker',
+            refusal: lacks(`${STORAGE}/oci-registry-pull`, { node: props.stock.node }),
         },
         {
             title: t('uploadTemplate'),
             detail: t('fromComputer'),
             href: addressOf(props, { action: 'upload', for: 'vztmpl' }),
+            refusal: transferRefusal(props, 'upload'),
         },
         {
             title: t('fromUrl'),
             detail: t('byNode'),
             href: addressOf(props, { action: 'download', for: 'vztmpl' }),
+            refusal: transferRefusal(props, 'download'),
         },
     ];
     return [
@@ -163,7 +176,7 @@ function Tiles({ title, icon, tiles }: Shelf) {
 
 /** The node asks the server for its list only when somebody wants it. */
 function MoreTemplates({ stock: { node, images } }: Props) {
-    const isAllowed = may('/', 'Sys.Modify') || may(`/nodes/${node}`, 'Sys.AccessNetwork');
+    const isAllowed = may('POST /nodes/{node}/images/update', { node });
     const templates = images.filter((image) => image.kind === 'ct');
     if (!isAllowed || templates.length === 0 || templates.some((image) => image.size)) return null;
     const run = () => void runChange(t('loadAll'), call('POST /nodes/{node}/images/update', { node }));
@@ -195,6 +208,7 @@ export function Gallery(props: Props) {
         label: t(kind),
         current: kind === props.kind,
     }));
+    const noDownload = lacks('GET /nodes/{node}/images/check');
     const openFirst = (event: KeyboardEvent) => {
         if (event.key === 'Enter' && shelves.length > 0) go(shelves[0].tiles[0].href);
     };
@@ -218,6 +232,7 @@ export function Gallery(props: Props) {
                     <Tiles key={shelf.title} {...shelf} />
                 ))}
                 {shelves.length === 0 && <p class="muted">{t('noMatch')}</p>}
+                {noDownload && <Note tone="info" text={`${t('noDownloads')} ${noDownload}`} />}
                 {props.kind === 'ct' && <MoreTemplates {...props} />}
             </div>
         </>

@@ -34,7 +34,9 @@ export function onlineNodes(): string[] {
 
 /** Returns the first storage to which the user may add such files. */
 export function storageFor(node: string, content: string): string | undefined {
-    return storageNames(node, content).find((name) => may(`/storage/${name}`, 'Datastore.AllocateTemplate'));
+    return storageNames(node, content).find((name) =>
+        may('POST /nodes/{node}/storage/{storage}/upload', { storage: name }),
+    );
 }
 
 async function readStock(node: string, kind: GuestKind): Promise<Stock> {

@@ -59,7 +59,6 @@ export default function ImageSources() {
                     },
                 ]}
                 first={['id', 'type', 'title', 'url', 'checksums', 'user', 'featured', 'disable']}
-                needs={['/', 'Sys.Modify']}
                 add={{
                     initial: { type: 'vm' },
                     choices: { type: TYPES.map((value) => ({ value, label: t.known(`type ${value}`) })) },

@@ -18,7 +18,7 @@ import { outcomeOf, VerdictIcon } from './firewall-verdict';
 type Explanation = Result<'GET /cluster/firewall/explain'>;
 
 function listEnds(): Option[] {
-    const nodes = resourcesOf('node').filter(({ node }) => may(`/nodes/${node}`, 'Sys.Audit'));
+    const nodes = resourcesOf('node').filter(({ node }) => may('GET /nodes/{node}/firewall/rules', { node }));
     return [
         ...nodes.map(({ node }) => ({ value: node, label: node, detail: common('node') })),
         ...resourcesOf('qemu', 'lxc').map(({ vmid, name }) => ({

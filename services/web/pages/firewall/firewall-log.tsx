@@ -2,7 +2,6 @@
 import { useState } from 'preact/hooks';
 import type { Result } from '../../app/methods';
 import { findGuest } from '../../app/resources';
-import { lacks } from '../../app/rights';
 import { go, query } from '../../app/router';
 import { useLoad } from '../../app/use-api';
 import { allowingRule, parseLogLine, type LogEntry } from '../../core/network/firewall';
@@ -10,7 +9,7 @@ import { Filter } from '../../forms/section';
 import { Button } from '../../ui/button';
 import { Empty, Loaded } from '../../ui/parts';
 import { t } from '../../texts/firewall';
-import { guestScope, keyOf, read, type Scope, type ScopeProps } from './firewall-scope';
+import { guestScope, keyOf, lacksIn, read, type Scope, type ScopeProps } from './firewall-scope';
 import { outcomeOf, VerdictIcon } from './firewall-verdict';
 
 const LOG_MS = 2000;
@@ -26,7 +25,7 @@ function AllowButton({ scope, entry }: ScopeProps & { entry: LogEntry }) {
     if (!rule || !owner) return null;
     const open = () => go(owner.href('rules', { action: 'allow', for: String(new URLSearchParams(rule)) }));
     return (
-        <Button refusal={lacks(...owner.needs)} onClick={open}>
+        <Button refusal={lacksIn(owner, 'POST', 'rules')} onClick={open}>
             {t('allowThis')}
         </Button>
     );

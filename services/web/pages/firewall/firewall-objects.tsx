@@ -53,7 +53,6 @@ export function Aliases({ scope }: ScopeProps) {
             params={scope.params}
             id="name"
             columns={['name', addressColumn(), 'comment']}
-            needs={scope.needs}
             empty={t('noAliases')}
             add={{ ...aliasTexts(), ...guarded(`POST ${api}`), title: t('newAlias'), controls }}
             edit={edit}
@@ -96,7 +95,6 @@ function Entries({ scope, name }: ScopeProps & { name: string }) {
             id="cidr"
             columns={[addressColumn(), 'comment']}
             first={['cidr', 'nomatch', 'comment']}
-            needs={scope.needs}
             empty={t('noEntries')}
             add={{
                 ...entryTexts(),
@@ -140,7 +138,6 @@ export function IpSets({ scope }: ScopeProps) {
             id="name"
             columns={['name', 'comment']}
             link={({ name }) => scope.href('ipsets', { set: toText(name) })}
-            needs={scope.needs}
             empty={t('noSets')}
             add={{
                 ...guarded(`POST ${api}`, ['rename']),
@@ -167,7 +164,6 @@ export function Groups() {
             id="group"
             columns={['group', 'comment']}
             link={({ group }) => CLUSTER.href('groups', { group: toText(group) })}
-            needs={CLUSTER.needs}
             empty={t('noGroups')}
             add={{
                 method: `POST ${CLUSTER.api}/groups`,

@@ -1,5 +1,4 @@
 // The firewall options of a scope.
-import { lacks } from '../../app/rights';
 import { isOn, toValues } from '../../core/schema';
 import { useFresh, type Row } from '../../forms/data';
 import { schemaOf } from '../../forms/schema';
@@ -32,7 +31,7 @@ export function Options({ scope }: ScopeProps) {
                     first={names.filter((name) => COMMON.test(name))}
                     values={toValues(options)}
                     reread={reread}
-                    refusal={lacks(...scope.needs)}
+                    facts={scope.facts}
                     form={() => ({ ...form, extra })}
                     describe={(name, value) =>
                         name === 'enable' && common(isOn(value || fields.enable.default) ? 'yes' : 'no')

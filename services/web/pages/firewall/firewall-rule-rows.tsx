@@ -1,7 +1,6 @@
 // Draws firewall rules as sentences with their counters. Buttons and dragging reorder them.
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { lacks } from '../../app/rights';
 import { say } from '../../app/messages';
 import { query } from '../../app/router';
 import type { Counter } from '../../core/network/firewall';
@@ -18,7 +17,7 @@ import { t } from '../../texts/firewall';
 import { formatBytes } from '../../words/format';
 import { change } from './firewall-guard';
 import { listOf, moveRule, readPolicies, readRules, type RuleList } from './firewall-rule-data';
-import { CLUSTER, keyOf, readCounters, seesCluster } from './firewall-scope';
+import { CLUSTER, keyOf, lacksIn, readCounters, seesCluster } from './firewall-scope';
 import { sentenceOf } from './firewall-sentence';
 import { VerdictIcon } from './firewall-verdict';
 
@@ -91,7 +90,7 @@ interface RowProps {
 
 function RuleRow({ list, rule, counters, controls, dragged }: RowProps) {
     const { id, pos, type, action, fault } = rule;
-    const refusal = lacks(...list.scope.needs);
+    const refusal = lacksIn(list.scope, 'PUT', 'rules/{pos}');
     const sentence = sentenceOf(rule);
     const isEnabled = isOn(rule.enable);
     const isMarked = query.value.get('rule') === id;

@@ -1,6 +1,5 @@
 // The firewall rules of a scope or a security group, with their forms.
 import { request } from '../../app/api';
-import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import type { Values } from '../../core/schema';
 import type { Row } from '../../forms/data';
@@ -17,7 +16,7 @@ import { change, guarded } from './firewall-guard';
 import { listOf, moveRule, readRules, type RuleList } from './firewall-rule-data';
 import { groupRuleForm, newRule, ruleForm, usePickers, type Pickers } from './firewall-rule-form';
 import { RuleRows } from './firewall-rule-rows';
-import { CLUSTER, type ScopeProps } from './firewall-scope';
+import { CLUSTER, lacksIn, type ScopeProps } from './firewall-scope';
 import { sentenceOf } from './firewall-sentence';
 
 const FROM_THE_LOG = ['type', 'proto', 'dport', 'icmp-type', 'source', 'dest'];
@@ -78,7 +77,7 @@ function panelOf(list: RuleList, pickers: Pickers) {
 
 function RuleSection({ list, pickers }: { list: RuleList; pickers: Pickers }) {
     const { scope, group, api, params } = list;
-    const refusal = lacks(...scope.needs);
+    const refusal = lacksIn(scope, 'PUT', 'rules/{pos}');
     const read = async () =>
         (await readRules(list)).map((rule, index, all) => ({
             ...rule,
@@ -101,7 +100,7 @@ function RuleSection({ list, pickers }: { list: RuleList; pickers: Pickers }) {
             drawsEmpty
             nameOf={nameOf}
             menuName={nameOf}
-            needs={scope.needs}
+            facts={() => ({ ...scope.facts })}
             add={addForm(list, pickers)}
             edit={(rule) => Boolean(rule.type) && editForm(list, pickers, rule)}
             remove={(rule) => ({
@@ -127,7 +126,11 @@ function RuleSection({ list, pickers }: { list: RuleList; pickers: Pickers }) {
             panel={panelOf(list, pickers)}
         >
             {!group && (
-                <Button icon="list" refusal={refusal} onClick={() => openPanel({ action: 'group' })}>
+                <Button
+                    icon="list"
+                    refusal={lacksIn(scope, 'POST', 'rules')}
+                    onClick={() => openPanel({ action: 'group' })}
+                >
                     {t('insertGroup')}
                 </Button>
             )}

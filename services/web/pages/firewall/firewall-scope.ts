@@ -1,11 +1,12 @@
 // The owners of firewall rules: the cluster, a node, a guest or a vnet. The shared views take one as their scope.
 import { request } from '../../app/api';
 import { resourcesOf } from '../../app/resources';
-import { may } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import type { Result } from '../../app/methods';
 import { sumCounters, type Counter } from '../../core/network/firewall';
 import type { Guest } from '../../core/resource';
 import type { Values } from '../../core/schema';
+import type { Method } from '../../gen/api';
 
 export type Status = Result<'GET /nodes/{node}/firewall/status'>;
 
@@ -14,8 +15,8 @@ export interface Scope {
     /** The path of its methods, and the parameters in that path. */
     api: string;
     params: Record<string, string | number>;
-    /** The path and the privilege that changes need. */
-    needs: [path: string, privilege: string];
+    /** What the permissions of its methods depend on beyond the parameters. */
+    facts?: Values;
     /** Returns the address of one of its views. */
     href: (part: string, query?: Values) => string;
 }
@@ -31,7 +32,6 @@ export const CLUSTER: Scope = {
     kind: 'cluster',
     api: '/cluster/firewall',
     params: {},
-    needs: ['/', 'Sys.Modify'],
     href: (part, query) => address(`/firewall/${part}`, query),
 };
 
@@ -40,7 +40,6 @@ export function nodeScope(node: string): Scope {
         kind: 'node',
         api: '/nodes/{node}/firewall',
         params: { node },
-        needs: [`/nodes/${node}`, 'Sys.Modify'],
         href: (part, query) => address(`/node/${node}/firewall`, { part, ...query }),
     };
 }
@@ -50,7 +49,6 @@ export function guestScope({ type, node, vmid }: Guest): Scope {
         kind: 'guest',
         api: `/nodes/{node}/${type}/{vmid}/firewall`,
         params: { node, vmid },
-        needs: [`/vms/${vmid}`, 'VM.Config.Network'],
         href: (part, query) => address(`/guest/${vmid}/firewall`, { part, ...query }),
     };
 }
@@ -60,7 +58,7 @@ export function vnetScope(zone: string, vnet: string): Scope {
         kind: 'vnet',
         api: '/cluster/sdn/vnets/{vnet}/firewall',
         params: { vnet },
-        needs: [`/sdn/zones/${zone}/${vnet}`, 'SDN.Allocate'],
+        facts: { zone },
         href: (part, query) => address('/firewall/vnets', { vnet, part, ...query }),
     };
 }
@@ -74,8 +72,16 @@ export function read<T>({ api, params }: Scope, below: string, more: Values = {}
     return request<T>(`GET ${api}/${below}`, { ...params, ...more });
 }
 
+export function lacksIn(
+    { api, params, facts }: Scope,
+    verb: 'POST' | 'PUT',
+    below: 'rules' | 'rules/{pos}' | 'options',
+) {
+    return lacks(`${verb} ${api}/${below}` as Method, { ...params, ...facts });
+}
+
 export function seesCluster(): boolean {
-    return may('/', 'Sys.Audit');
+    return may('GET /cluster/firewall/rules');
 }
 
 /** The counters of the cluster and of a vnet are the sums of the online nodes. */
@@ -84,7 +90,7 @@ export async function readCounters(scope: Scope): Promise<Map<string, Counter>> 
         .filter(({ status }) => status === 'online')
         .map(({ node }) => node);
     const counting = {
-        cluster: online.filter((node) => may(`/nodes/${node}`, 'Sys.Audit')).map(nodeScope),
+        cluster: online.filter((node) => may('GET /nodes/{node}/firewall/status', { node })).map(nodeScope),
         node: [scope],
         guest: [scope],
         vnet: online.map((node) => ({

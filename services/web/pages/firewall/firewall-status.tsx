@@ -10,7 +10,7 @@ import { Icon } from '../../ui/icon';
 import { Note } from '../../ui/note';
 import { Card, Loaded } from '../../ui/parts';
 import { t } from '../../texts/firewall';
-import { CLUSTER, keyOf, read, type Scope, type ScopeProps, type Status } from './firewall-scope';
+import { CLUSTER, keyOf, lacksIn, read, type Scope, type ScopeProps, type Status } from './firewall-scope';
 import { allowDhcp, interfaceSwitch, scopeSwitch, type Switch } from './firewall-switches';
 
 const STATUS_MS = 5000;
@@ -34,7 +34,7 @@ function blockedDhcp(status: Status): string[] {
 function DhcpNote({ scope, status }: ScopeProps & { status: Status }) {
     const names = blockedDhcp(status).join(', ');
     const run = () => void runChange(t('allowDhcp'), allowDhcp(scope));
-    const cure = { label: t('allowDhcp'), refusal: lacks(...scope.needs), run };
+    const cure = { label: t('allowDhcp'), refusal: lacksIn(scope, 'PUT', 'options'), run };
     return names ? <Note tone="bad" text={t('blocksDhcp', { names })} cure={cure} /> : null;
 }
 
@@ -111,7 +111,11 @@ function Report({ scope, status }: ScopeProps & { status: Status }) {
                 </h2>
                 <p>{causeOf(scope, status)}</p>
                 {isOn(status.suspended) && (
-                    <Button kind="main" refusal={lacks(...CLUSTER.needs)} onClick={resume}>
+                    <Button
+                        kind="main"
+                        refusal={lacks('PUT /nodes/{node}/firewall/suspension', scope.params)}
+                        onClick={resume}
+                    >
                         {t('resume')}
                     </Button>
                 )}

@@ -1,6 +1,5 @@
 // The switches that decide whether the firewall filters: of the cluster, of a scope and of an interface.
 import { requestGuest } from '../../app/guest-calls';
-import { lacks } from '../../app/rights';
 import { withFirewall } from '../../core/network/firewall';
 import type { PendingRow } from '../../core/guest/guest-config';
 import type { Guest } from '../../core/resource';
@@ -10,7 +9,7 @@ import { confirm } from '../../ui/dialog';
 import { notify } from '../../ui/notices';
 import { t } from '../../texts/firewall';
 import { change } from './firewall-guard';
-import { CLUSTER, guestScope, type Scope } from './firewall-scope';
+import { CLUSTER, guestScope, lacksIn, type Scope } from './firewall-scope';
 
 export interface Switch {
     /** Such as "the cluster". */
@@ -38,7 +37,7 @@ function makeSwitch(
         };
         if (scope !== CLUSTER || (await confirm(question))) await set(!on);
     };
-    return { owner, label, on, refusal: lacks(...scope.needs), flip };
+    return { owner, label, on, refusal: lacksIn(scope, 'PUT', 'options'), flip };
 }
 
 export function allowDhcp(scope: Scope): Promise<unknown> {

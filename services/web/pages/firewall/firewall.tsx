@@ -1,5 +1,5 @@
 // The firewall of the cluster: the rules of all nodes, the objects that rules share, and the vnets.
-import { mayAnywhere } from '../../app/rights';
+import { may } from '../../app/rights';
 import { query } from '../../app/router';
 import { FoldingTabs } from '../../forms/subtabs';
 import { Empty } from '../../ui/parts';
@@ -25,9 +25,7 @@ const PROBES = {
 };
 
 function isAllowed(name: string): boolean {
-    return (
-        name === 'explain' || (name === 'vnets' ? mayAnywhere('SDN.Audit', 'SDN.Allocate') : seesCluster())
-    );
+    return name === 'explain' || (name === 'vnets' ? may('GET /cluster/sdn/vnets/{vnet}') : seesCluster());
 }
 
 export default function Firewall({ params }: PlaceProps) {

@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import { call, describeError } from '../../app/api';
 import { resourcesOf } from '../../app/resources';
-import { mayAnywhere } from '../../app/rights';
+import { may } from '../../app/rights';
 import { useLookups } from '../../app/use-api';
 import type { FormNote } from '../../forms/use-form';
 import { t as common } from '../../texts/common';
@@ -18,7 +18,7 @@ interface Obstacle {
 /** A volume, or an image that the node has, needs no download. */
 async function findObstacle(kind: string, image: string): Promise<Obstacle | undefined> {
     const node = resourcesOf('node').find(({ status }) => status === 'online')?.node;
-    if (!node || !mayAnywhere('Datastore.AllocateTemplate')) return undefined;
+    if (!node || !may('GET /nodes/{node}/images/check')) return undefined;
     const listed = (await call('GET /nodes/{node}/images', { node })).find(
         (row) => row.id === image && row.kind === kind,
     );

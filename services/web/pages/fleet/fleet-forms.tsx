@@ -2,7 +2,7 @@
 import { call, request } from '../../app/api';
 import { guestMenu } from '../../app/guest-actions';
 import { findGuest, resourcesOf } from '../../app/resources';
-import { may } from '../../app/rights';
+import { lacksOn } from '../../app/rights';
 import { go } from '../../app/router';
 import { useLookups } from '../../app/use-api';
 import type { Option } from '../../core/choice';
@@ -10,7 +10,7 @@ import { sortResources } from '../../core/filter';
 import { sourceOf, titleOf, type Fleet } from '../../core/fleet';
 import { fileOf } from '../../core/guest/gallery';
 import type { Params } from '../../core/request';
-import { isGuest } from '../../core/resource';
+import { isGuest, type Guest } from '../../core/resource';
 import { toValues, type Values } from '../../core/schema';
 import { bridgeChoices, storageNames, volumeIds } from '../../forms/choices';
 import { Parameter } from '../../forms/parameter';
@@ -71,7 +71,7 @@ export function useStock(): () => Stock {
 
 function sourceChoices({ images }: Stock): Option[] {
     const guests = sortResources(resourcesOf('qemu', 'lxc'), 'name')
-        .filter(({ vmid }) => may(`/vms/${vmid}`, 'VM.Clone'))
+        .filter((guest) => !lacksOn(guest as Guest, 'POST ~/clone'))
         .sort((a, b) => Number(!a.template) - Number(!b.template))
         .map(({ vmid, name, template }) => ({
             value: String(vmid),

@@ -1,6 +1,7 @@
 // The members of a fleet.
 import type { ComponentChildren } from 'preact';
 import { call } from '../../app/api';
+import { lacks } from '../../app/rights';
 import { useLookups } from '../../app/use-api';
 import { POLL_MS, type Fleet, type Member } from '../../core/fleet';
 import { runChange, type Row } from '../../forms/data';
@@ -11,7 +12,7 @@ import { confirm } from '../../ui/dialog';
 import type { Column } from '../../ui/parts';
 import { previewedRemoval } from '../../ui/preview';
 import { formatTime } from '../../words/format';
-import { GuestLink, LogLink, manageRefusal, State } from './fleet-parts';
+import { GuestLink, LogLink, State } from './fleet-parts';
 
 const DELETE = 'DELETE /cluster/fleets/{fleet}/members/{member}';
 
@@ -57,13 +58,11 @@ function removal(fleet: string, { name = '', user }: Member) {
 }
 
 function actions({ fleet, type }: Fleet, users: () => string[]): RowAction[] {
-    const refusal = manageRefusal(fleet);
     return [
         {
             name: 'assign',
             icon: 'user',
             label: t('assign'),
-            refusal,
             applies: ({ status }) => type === 'desktop' && (status === 'ready' || status === 'abandoned'),
             form: ({ name = '', user }: Member) => ({
                 method: 'POST /cluster/desktops/{fleet}/assign',
@@ -78,7 +77,7 @@ function actions({ fleet, type }: Fleet, users: () => string[]): RowAction[] {
             name: 'release',
             icon: 'move',
             label: t('release'),
-            refusal,
+            refusal: lacks('DELETE /cluster/fleets/{fleet}/members/{member}', { fleet }),
             applies: (member) => type !== 'kubernetes' && Boolean(member.vmid) && isRemovable(member),
             run: (member) => void release(fleet, member),
         },
@@ -99,7 +98,7 @@ export function Members({ row, intro }: { row: Fleet; intro: ComponentChildren }
             everyMs={POLL_MS}
             intro={intro}
             columns={columns(row)}
-            refusal={() => manageRefusal(fleet)}
+
             actions={actions(row, () => groups(group)?.data?.members ?? [])}
             remove={(member) => isRemovable(member) && removal(fleet, member)}
         />

@@ -2,20 +2,11 @@
 import './fleet.css';
 import { say } from '../../app/messages';
 import { findGuest } from '../../app/resources';
-import { lacks, mayBelow } from '../../app/rights';
 import { isUnderWay } from '../../core/fleet';
 import { placeOfTask } from '../../core/task';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/fleets';
 import { Icon, Spinner } from '../../ui/icon';
-
-export function manageRefusal(name: string): string | undefined {
-    return lacks(`/fleets/${name}`, 'VM.Allocate');
-}
-
-export function createRefusal(): string | undefined {
-    return mayBelow('/fleets', 'VM.Allocate') ? undefined : lacks('/fleets', 'VM.Allocate');
-}
 
 function Shape({ status }: { status: string }) {
     if (isUnderWay(status)) return <Spinner />;

@@ -4,6 +4,7 @@ import { go, path } from '../../app/router';
 import { titleOf, type Fleet } from '../../core/fleet';
 import type { Params } from '../../core/request';
 import { noteChange, runChange } from '../../forms/data';
+import type { Method } from '../../gen/api';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/fleets';
 import { t as forms } from '../../texts/forms';
@@ -15,6 +16,7 @@ export interface Verb {
     name: string;
     icon: IconName;
     label: string;
+    method: Method;
     applies: (row: Fleet) => boolean;
     run: (row: Fleet) => void;
 }
@@ -56,15 +58,15 @@ export function fleetVerbs(): Verb[] {
             go(`/fleets/${fleet}?action=${action}`);
     // prettier-ignore
     return [
-        { name: 'scale', icon: 'expand', label: t('scale'), applies: isPlain, run: open('scale') },
-        { name: 'update', icon: 'restart', label: t('update'), applies: (row) => isPlain(row) || hasWorkers(row), run: open('update') },
-        { name: 'publish', icon: 'upload', label: t('publish'), applies: isPool, run: (row) => send(row, 'update', t('publish')) },
-        { name: 'schedule', icon: 'history', label: t('schedule'), applies: isPool, run: open('schedule') },
-        { name: 'edit', icon: 'edit', label: common('edit'), applies: (row) => isPlain(row) || isPool(row), run: open('edit') },
-        { name: 'source', icon: 'template', label: t('changeSource'), applies: isPool, run: open('update') },
-        { name: 'rollback', icon: 'history', label: t('rollBack'), applies: (row) => Boolean(row['previous-version']), run: (row) => void rollBack(row) },
-        { name: 'pause', icon: 'pause', label: t('pause'), applies: (row) => !isPaused(row), run: (row) => send(row, 'pause', t('pause')) },
-        { name: 'resume', icon: 'play', label: t('resume'), applies: isPaused, run: resume },
+        { name: 'scale', icon: 'expand', label: t('scale'), method: 'POST /cluster/fleets/{fleet}/scale', applies: isPlain, run: open('scale') },
+        { name: 'update', icon: 'restart', label: t('update'), method: 'POST /cluster/fleets/{fleet}/update', applies: (row) => isPlain(row) || hasWorkers(row), run: open('update') },
+        { name: 'publish', icon: 'upload', label: t('publish'), method: 'POST /cluster/fleets/{fleet}/update', applies: isPool, run: (row) => send(row, 'update', t('publish')) },
+        { name: 'schedule', icon: 'history', label: t('schedule'), method: 'PUT /cluster/desktops/{fleet}', applies: isPool, run: open('schedule') },
+        { name: 'edit', icon: 'edit', label: common('edit'), method: 'PUT /cluster/fleets/{fleet}', applies: (row) => isPlain(row) || isPool(row), run: open('edit') },
+        { name: 'source', icon: 'template', label: t('changeSource'), method: 'POST /cluster/fleets/{fleet}/update', applies: isPool, run: open('update') },
+        { name: 'rollback', icon: 'history', label: t('rollBack'), method: 'POST /cluster/fleets/{fleet}/rollback', applies: (row) => Boolean(row['previous-version']), run: (row) => void rollBack(row) },
+        { name: 'pause', icon: 'pause', label: t('pause'), method: 'POST /cluster/fleets/{fleet}/pause', applies: (row) => !isPaused(row), run: (row) => send(row, 'pause', t('pause')) },
+        { name: 'resume', icon: 'play', label: t('resume'), method: 'POST /cluster/fleets/{fleet}/resume', applies: isPaused, run: resume },
     ];
 }
 

@@ -1,5 +1,6 @@
 // One fleet or desktop pool: its state, members, permissions and changes.
 import { say } from '../../app/messages';
+import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { isUnderWay, POLL_MS, titleOf, type Fleet } from '../../core/fleet';
 import { useFreshApi } from '../../forms/data';
@@ -19,7 +20,7 @@ import { Permissions } from '../access/access-permissions';
 import ChangesTab from '../activity/changes-list';
 import { editForm, scaleForm, scheduleForm, updateForm, useStock } from './fleet-forms';
 import { Members } from './fleet-members';
-import { manageRefusal, Progress, State } from './fleet-parts';
+import { Progress, State } from './fleet-parts';
 import { deleteShown, deletionOf, fleetVerbs, listOf, resume } from './fleet-verbs';
 import { showMode, showReady, showSource } from './fleets';
 import type { PlaceProps } from '../places';
@@ -32,7 +33,11 @@ const FORMS = new Map(
 function Trouble({ row }: { row: Fleet }) {
     const problem = say(row.problem ?? '');
     if (row.status !== 'paused') return problem ? <Note text={problem} /> : null;
-    const cure = { label: t('resume'), run: () => resume(row), refusal: manageRefusal(row.fleet) };
+    const cure = {
+        label: t('resume'),
+        run: () => resume(row),
+        refusal: lacks('POST /cluster/fleets/{fleet}/resume', { fleet: row.fleet }),
+    };
     return (
         <Note
             cure={cure}
@@ -102,17 +107,23 @@ function Summary({ row }: { row: Fleet }) {
 }
 
 function Buttons({ row }: { row: Fleet }) {
-    const refusal = manageRefusal(row.fleet);
+    const { fleet } = row;
     const items = fleetVerbs()
         .filter(({ applies }) => applies(row))
-        .map(({ icon, label, run }) => ({ icon, label, refusal, run: () => run(row) }));
+        .map(({ icon, label, method, run }) => ({
+            icon,
+            label,
+            refusal: lacks(method, { fleet }),
+            run: () => run(row),
+        }));
     const run = () => void deleteShown(row.fleet, deletionOf(row), listOf(row));
+    const refusal = lacks('DELETE /cluster/fleets/{fleet}', { fleet });
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
     const more = [...items.slice(BUTTONS), ...(row['part-of'] ? [] : [remove])];
     return (
         <div class="row">
             {items.slice(0, BUTTONS).map((item) => (
-                <Button key={item.label} icon={item.icon} refusal={refusal} onClick={item.run}>
+                <Button key={item.label} icon={item.icon} refusal={item.refusal} onClick={item.run}>
                     {item.label}
                 </Button>
             ))}

@@ -1,4 +1,5 @@
 // The list of plain fleets, and that of desktop pools.
+import { may } from '../../app/rights';
 import { POLL_MS, titleOf, type Fleet } from '../../core/fleet';
 import { fileOf } from '../../core/guest/gallery';
 import type { Row } from '../../forms/data';
@@ -8,7 +9,7 @@ import { t } from '../../texts/fleets';
 import { t as places } from '../../texts/places';
 import type { Column } from '../../ui/parts';
 import { newFleetForm, newPoolForm, useStock } from './fleet-forms';
-import { createRefusal, GuestLink, manageRefusal, State } from './fleet-parts';
+import { GuestLink, State } from './fleet-parts';
 import { deletionOf, fleetVerbs } from './fleet-verbs';
 
 export const showReady = ({ ready = 0, wanted = 0 }: Fleet) => t('outOf', { part: ready, all: wanted });
@@ -39,7 +40,7 @@ function columns(isPool: boolean): Column<Row>[] {
 function actions(): RowAction[] {
     return fleetVerbs().map((verb) => ({
         ...verb,
-        applies: (row) => !manageRefusal(String(row.fleet)) && verb.applies(row as Fleet),
+        applies: (row) => may(verb.method, { fleet: row.fleet }) && verb.applies(row as Fleet),
         run: (row) => verb.run(row as Fleet),
     }));
 }
@@ -58,8 +59,7 @@ export function FleetList({ type }: { type: 'plain' | 'desktop' }) {
             columns={columns(isPool)}
             link={({ fleet }) => `/fleets/${fleet}`}
             empty={t(isPool ? 'aboutPools' : 'aboutFleets')}
-            refusal={({ fleet }) => manageRefusal(String(fleet))}
-            addRefusal={createRefusal()}
+
             add={{ ...(isPool ? newPoolForm : newFleetForm)(stock), fixed: {} }}
             edit={() => false}
             actions={actions()}

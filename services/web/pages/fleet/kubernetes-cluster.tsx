@@ -1,6 +1,7 @@
 // One Kubernetes cluster: its health, its nodes, and the work under way.
 import { call } from '../../app/api';
 import { say } from '../../app/messages';
+import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { phone } from '../../app/settings';
 import { taskProgress } from '../../app/task-progress';
@@ -19,7 +20,7 @@ import { Menu, type MenuItem } from '../../ui/menu';
 import { Note, type Cure } from '../../ui/note';
 import { Card, Facts, Head, Loaded, Table, type Column } from '../../ui/parts';
 import { TaskLink } from '../../ui/tasks';
-import { GuestLink, LogLink, manageRefusal, Progress, State } from './fleet-parts';
+import { GuestLink, LogLink, Progress, State } from './fleet-parts';
 import { deleteShown } from './fleet-verbs';
 import { showReady, showVersion, wantedNodes } from './kubernetes';
 import { addGroups, clusterForms, clusterVerbs, deletionOfCluster, type Cluster } from './kubernetes-forms';
@@ -52,13 +53,17 @@ function problemOf({ status, problem = '', 'upgrade-to': version }: Cluster): st
 }
 
 function remedyOf({ name, status, 'upgrade-to': unfinished }: Cluster): Cure | undefined {
-    const refusal = manageRefusal(name);
     const label = fleets('resume');
     const resume = () =>
         void runChange(`${label} · ${name}`, call('POST /cluster/kubernetes/{name}/scale', { name }));
-    if (status === 'paused') return { label, refusal, run: resume };
+    if (status === 'paused')
+        return { label, refusal: lacks('POST /cluster/kubernetes/{name}/scale', { name }), run: resume };
     return unfinished
-        ? { label: t('continueUpgrade'), refusal, run: () => openPanel({ action: 'upgrade' }) }
+        ? {
+              label: t('continueUpgrade'),
+              refusal: lacks('POST /cluster/kubernetes/{name}/upgrade', { name }),
+              run: () => openPanel({ action: 'upgrade' }),
+          }
         : undefined;
 }
 
@@ -152,23 +157,32 @@ function Nodes({ row: { name, groups, nodes = [] } }: { row: Cluster }) {
 
 function Buttons({ row }: { row: Cluster }) {
     const { name } = row;
-    const refusal = manageRefusal(name);
+    const refusal = lacks('DELETE /cluster/kubernetes/{name}', { name });
     const buttons = phone.value ? 2 : 3;
     const items = clusterVerbs().map((verb) => ({
         ...verb,
-        refusal,
+        refusal: lacks(verb.method, { name }),
         run: () => openPanel({ action: verb.name }),
     }));
     const run = () => void deleteShown(name, deletionOfCluster(name), '/kubernetes');
     const label = t('cancelUpgrade');
     const cancel = () =>
         void runChange(`${label} · ${name}`, call('POST /cluster/kubernetes/{name}/cancel', { name }));
-    const more: MenuItem[] = row['upgrade-to'] ? [{ icon: 'history', label, refusal, run: cancel }] : [];
+    const more: MenuItem[] = row['upgrade-to']
+        ? [
+              {
+                  icon: 'history',
+                  label,
+                  refusal: lacks('POST /cluster/kubernetes/{name}/cancel', { name }),
+                  run: cancel,
+              },
+          ]
+        : [];
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
     return (
         <div class="row">
             {items.slice(0, buttons).map((item) => (
-                <Button key={item.name} icon={item.icon} refusal={refusal} onClick={item.run}>
+                <Button key={item.name} icon={item.icon} refusal={item.refusal} onClick={item.run}>
                     {item.label}
                 </Button>
             ))}

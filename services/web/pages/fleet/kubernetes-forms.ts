@@ -175,11 +175,31 @@ export const clusterForms = new Map(Object.entries({ scale, upgrade, kubeconfig,
 
 export function clusterVerbs() {
     return [
-        { name: 'kubeconfig', icon: 'template', label: t('kubeconfig') },
-        { name: 'scale', icon: 'expand', label: fleets('scale') },
-        { name: 'upgrade', icon: 'upload', label: t('upgrade') },
-        { name: 'volumes', icon: 'storage', label: t('volumes') },
-        { name: 'edit', icon: 'edit', label: common('edit') },
+        {
+            name: 'kubeconfig',
+            icon: 'template',
+            label: t('kubeconfig'),
+            method: 'POST /cluster/kubernetes/{name}/kubeconfig',
+        },
+        {
+            name: 'scale',
+            icon: 'expand',
+            label: fleets('scale'),
+            method: 'POST /cluster/kubernetes/{name}/scale',
+        },
+        {
+            name: 'upgrade',
+            icon: 'upload',
+            label: t('upgrade'),
+            method: 'POST /cluster/kubernetes/{name}/upgrade',
+        },
+        {
+            name: 'volumes',
+            icon: 'storage',
+            label: t('volumes'),
+            method: 'POST /cluster/kubernetes/{name}/volumes',
+        },
+        { name: 'edit', icon: 'edit', label: common('edit'), method: 'PUT /cluster/kubernetes/{name}' },
     ] as const;
 }
 

@@ -29,7 +29,6 @@ export default function KubernetesVersions() {
                 order={(a, b) => minorOf(b) - minorOf(a)}
                 columns={columns}
                 first={['version', 'end-of-life']}
-                needs={['/', 'Sys.Modify']}
                 refusal={({ own }) => (own ? undefined : t('builtIn'))}
                 edit={() => false}
             />

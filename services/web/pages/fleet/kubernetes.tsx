@@ -1,5 +1,6 @@
 // The list of Kubernetes clusters.
 import { call } from '../../app/api';
+import { may } from '../../app/rights';
 import { go } from '../../app/router';
 import { POLL_MS } from '../../core/fleet';
 import type { Row } from '../../forms/data';
@@ -8,7 +9,7 @@ import { t as common } from '../../texts/common';
 import { t as fleets } from '../../texts/fleets';
 import { t } from '../../texts/kubernetes';
 import type { Column } from '../../ui/parts';
-import { createRefusal, manageRefusal, State } from './fleet-parts';
+import { State } from './fleet-parts';
 import {
     addGroups,
     clusterVerbs,
@@ -40,7 +41,6 @@ function columns(): Column<Row>[] {
 }
 
 export default function Kubernetes() {
-    const refusal = ({ name }: Row) => manageRefusal(String(name));
     return (
         <Section
             thing="kubernetes"
@@ -52,13 +52,12 @@ export default function Kubernetes() {
             columns={columns()}
             link={({ name }) => `/kubernetes/${name}`}
             empty={t('about')}
-            refusal={refusal}
-            addRefusal={createRefusal()}
+
             add={useNewClusterForm()}
             edit={() => false}
             actions={clusterVerbs().map((verb) => ({
                 ...verb,
-                applies: (row) => !refusal(row),
+                applies: ({ name }) => may(verb.method, { name }),
                 run: ({ name }) => go(`/kubernetes/${name}?action=${verb.name}`),
             }))}
             remove={({ name }) => deletionOfCluster(String(name))}

@@ -1,4 +1,5 @@
 // The side panel that clones a VM or container.
+import { neededPool } from '../../app/guest-pools';
 import { call } from '../../app/methods';
 import { useApi, useLoad } from '../../app/use-api';
 import { isOn } from '../../core/schema';
@@ -26,12 +27,13 @@ export default function GuestClone({ guest }: GuestProps) {
                     verb={t('clone')}
                     method={methodOf(guest, 'POST', '/clone')}
                     fixed={addressOf(guest)}
-                    initial={{ newid: String(newid) }}
+                    initial={{ newid: String(newid), pool: neededPool(String(newid), guest.pool) }}
                     first={[
                         'name',
                         'hostname',
                         'display-name',
                         'newid',
+                        ...(neededPool(String(newid)) ? ['pool'] : []),
                         'snapname',
                         'full',
                         'storage',

@@ -1,5 +1,6 @@
 // The settings that cloud-init applies when a VM boots.
 import { requestGuest } from '../../app/guest-calls';
+import { lacksOn } from '../../app/rights';
 import { query } from '../../app/router';
 import { Answer } from '../../forms/answer';
 import { runChange } from '../../forms/data';
@@ -16,7 +17,6 @@ import {
     methodOf,
     namesIn,
     plainNames,
-    settingRefusal,
     useGuestConfig,
     type GuestConfig,
 } from './guest-config';
@@ -73,7 +73,7 @@ function CloudInit({ guest, config }: GuestProps & { config: GuestConfig }) {
                     <Button onClick={() => openPanel({ action: 'dump' })}>{t('showResult')}</Button>
                 )}
                 {hasDrive && hasForm(methodOf(guest, 'PUT', '/cloudinit')) && (
-                    <Button refusal={settingRefusal(guest, 'ciuser')} onClick={regenerate}>
+                    <Button refusal={lacksOn(guest, 'PUT ~/cloudinit')} onClick={regenerate}>
                         {t('regenerate')}
                     </Button>
                 )}

@@ -1,24 +1,15 @@
 // Reads and changes the configuration of a guest, for the tabs that show it.
 import { requestGuest } from '../../app/guest-calls';
-import { lacks, may } from '../../app/rights';
+import { lacksOn } from '../../app/rights';
 import type { Loading } from '../../app/use-api';
-import {
-    groupOf,
-    isCd,
-    isCloudInit,
-    pendingValues,
-    type PendingRow,
-    type SettingGroup,
-} from '../../core/guest/guest-config';
+import { groupOf, pendingValues, type PendingRow, type SettingGroup } from '../../core/guest/guest-config';
 import type { Guest } from '../../core/resource';
-import { fieldOf, toValues, type Fields, type Values } from '../../core/schema';
+import { SOME } from '../../core/rights';
+import { toValues, type Fields, type Values } from '../../core/schema';
 import { runChange, useFresh, type Row } from '../../forms/data';
 import { labelOf, schemaOf } from '../../forms/schema';
 import { Settings, type SettingsProps } from '../../forms/settings';
 import { t } from '../../texts/guest';
-
-// These settings reach into the node, so they need a privilege on it too.
-const OF_THE_NODE = /^(args|hookscript|affinity|hugepages|ivshmem|(dev|parallel)\d+)$/;
 
 export interface GuestConfig {
     /** The values after the next start. */
@@ -48,13 +39,7 @@ export function configForm(guest: Guest) {
 
 /** Returns why the user may not change a setting. `value` tells a CD drive from a disk. */
 export function settingRefusal(guest: Guest, name: string, value = ''): string | undefined {
-    const path = `/vms/${guest.vmid}`;
-    const listed = fieldOf(fieldsOf(guest), name)?.privileges ?? [];
-    const ofDrive = isCd(value) || isCloudInit(value) ? 'VM.Config.CDROM' : 'VM.Config.Disk';
-    const needed = listed.includes('VM.Config.CDROM') ? [ofDrive] : listed;
-    if (needed.length > 0 && !needed.some((privilege) => may(path, privilege))) return lacks(path, needed[0]);
-    if (OF_THE_NODE.test(name)) return lacks('/', 'Sys.Modify');
-    return needed.length === 0 ? lacks(path, 'VM.Config.Options') : undefined;
+    return lacksOn(guest, 'PUT ~/config', { [name]: value || SOME, before: { [name]: value } });
 }
 
 /**
@@ -108,7 +93,7 @@ export function GuestSettings({ guest, config, ...rest }: GuestSettingsProps) {
             {...rest}
             {...configForm(guest)}
             {...config}
-            refusal={(name) => settingRefusal(guest, name)}
+
             revert={(name) => void revert(guest, config, [name])}
         />
     );

@@ -1,6 +1,6 @@
 // The actions on one device of a guest: change the medium, grow, move, attach, detach and delete.
 import { requestGuest } from '../../app/guest-calls';
-import { may } from '../../app/rights';
+import { lacks, lacksOn, type GuestMethod } from '../../app/rights';
 import { isAtollAt } from '../../app/sites';
 import { pathOfBridge } from '../../app/vnets';
 import { restoring } from '../../core/form-request';
@@ -61,12 +61,11 @@ async function restore(guest: Guest, before: Values, after: Values, name: string
 }
 
 async function mayRestore(guest: Guest, config: Values, name: string): Promise<boolean> {
-    const { host, path, bridge, tag } = partsIn(guest, name, config[name]);
+    const { bridge, tag } = partsIn(guest, name, config[name]);
     const storage = ownDisks({ [name]: config[name] })[0]?.volume.split(':')[0];
-    if ((host || path) && !may('/', 'Sys.Modify')) return false;
-    if (storage && !may(`/storage/${storage}`, 'Datastore.AllocateSpace')) return false;
-    if (bridge && !may(await pathOfBridge(bridge, tag), 'SDN.Use')) return false;
-    return !config.boot?.split(/[=;]/).includes(name) || !settingRefusal(guest, 'boot');
+    const network = bridge && (await pathOfBridge(bridge, tag));
+    const boot = config.boot?.split(/[=;]/).includes(name) ? config.boot : undefined;
+    return !lacksOn(guest, 'PUT ~/config', { [name]: config[name], boot, storage, network });
 }
 
 /** The device returns, but the file systems and connections on it do not. The notice stays until it is closed. */
@@ -139,10 +138,14 @@ export function deviceMenu(guest: Guest, config: GuestConfig, name: string): Men
     const value = config.values[name];
     if (!value || !isDevice(name)) return [];
     const refusal = settingRefusal(guest, name, value);
+    const own: Partial<Record<string, GuestMethod>> = {
+        grow: 'PUT ~/resize',
+        move: guest.type === 'qemu' ? 'POST ~/move_disk' : 'POST ~/move_volume',
+    };
     const opens = (action: string, icon: MenuItem['icon'], label = t.known(action)): MenuItem => ({
         icon,
         label,
-        refusal,
+        refusal: own[action] ? lacksOn(guest, own[action]) : refusal,
         run: () => openPanel({ action, for: name }),
     });
     if (isUnused(name)) {
@@ -159,7 +162,9 @@ export function deviceMenu(guest: Guest, config: GuestConfig, name: string): Men
     const enroll: MenuItem = {
         icon: 'plus',
         label: hardware('enrollKeys'),
-        refusal: refusal ?? (guest.status === 'running' ? hardware('enrollKeysStopped') : undefined),
+        refusal:
+            lacks('POST /nodes/{node}/qemu/{vmid}/enroll-efi-keys', addressOf(guest)) ??
+            (guest.status === 'running' ? hardware('enrollKeysStopped') : undefined),
         run: () => enrollKeys(guest),
     };
     return [

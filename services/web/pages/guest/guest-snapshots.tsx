@@ -1,7 +1,7 @@
 // Takes a snapshot of a guest and rolls it back. It tells beforehand if the disks allow no snapshot.
 import { useState } from 'preact/hooks';
 import { nameGuests, requestGuest } from '../../app/guest-calls';
-import { lacks, may } from '../../app/rights';
+import { lacksOn } from '../../app/rights';
 import { isAtollAt } from '../../app/sites';
 import { waitForTask } from '../../app/tasks';
 import { formatOfDisk, isUnused, ownDisks, type Disk } from '../../core/guest/guest-config';
@@ -39,7 +39,7 @@ async function readObstacle(guest: Guest): Promise<Disk[] | undefined> {
 /** Returns the note that says why the guest cannot have snapshots, with the cure. */
 export function useSnapshotObstacle(guest: Guest): FormNote | undefined {
     const [converting, setConverting] = useState(false);
-    const wanted = !guest.template && may(`/vms/${guest.vmid}`, 'VM.Snapshot');
+    const wanted = !guest.template && !lacksOn(guest, 'POST ~/snapshot');
     const disks = useFresh(`feature ${guest.id}`, async () =>
         wanted ? readObstacle(guest) : undefined,
     ).data;
@@ -59,7 +59,7 @@ export function useSnapshotObstacle(guest: Guest): FormNote | undefined {
         await runChange(`${t('convert')} · ${names}`, convert(guest, disks));
         setConverting(false);
     };
-    const cure = { label: t('convert'), run, refusal: lacks(`/vms/${guest.vmid}`, 'VM.Config.Disk') };
+    const cure = { label: t('convert'), run, refusal: lacksOn(guest, 'POST ~/move_disk') };
     return { text: t('rawDisks', { names, count: disks.length }), cure, blocks: true };
 }
 
@@ -87,7 +87,7 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
 
 export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
     const name = snapshotTitle(snapshot);
-    const canKeep = isAtollAt(guest.site) && may(`/vms/${guest.vmid}`, 'VM.Snapshot');
+    const canKeep = isAtollAt(guest.site) && !lacksOn(guest, 'POST ~/snapshot');
     const keep = { name: 'keep-current', label: t('keepCurrent'), checked: false };
     const forGood = { name: 'for-good', label: t('discardCurrent'), checked: false };
     const start = { name: 'start', label: t('startAfterwards'), checked: guest.status !== 'stopped' };

@@ -2,7 +2,6 @@
 import type { ComponentChildren } from 'preact';
 import { requestGuest } from '../../app/guest-calls';
 import { poolTitle } from '../../app/resources';
-import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { useLoad } from '../../app/use-api';
 import { History } from '../../charts/history';
@@ -25,7 +24,7 @@ import { t } from '../../texts/guest';
 import { t as owners } from '../../texts/guest-owner';
 import { t as ha } from '../../texts/ha';
 import { t as hardware } from '../../texts/hardware';
-import { configForm, useGuestConfig, type GuestConfig } from './guest-config';
+import { configForm, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
 import { describeDevice, describeProcessor, partsIn, titleOf } from './guest-describe';
 import type { GuestProps } from './guest-tabs';
 import { GuestTaskList } from './guest-tasks';
@@ -127,7 +126,7 @@ function Notes({ guest, values }: GuestProps & { values: Values }) {
             </Card>
         );
     }
-    const refusal = lacks(`/vms/${guest.vmid}`, 'VM.Config.Options');
+    const refusal = settingRefusal(guest, 'description');
     const edit = (
         <Button kind="bare" icon="edit" refusal={refusal} onClick={() => openPanel({ edit: 'notes' })}>
             {common('edit')}

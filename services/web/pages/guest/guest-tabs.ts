@@ -1,5 +1,6 @@
 // The tabs of /guest/VMID.
 import type { ComponentType } from 'preact';
+import type { GuestMethod } from '../../app/rights';
 import { isAtollAt, isLimitedAt } from '../../app/sites';
 import type { Guest } from '../../core/resource';
 import { firstRow } from '../../core/tabs';
@@ -22,8 +23,8 @@ export interface GuestTab {
     view?: ComponentType<GuestProps>;
     /** Without it, every guest has the tab. */
     applies?: (guest: Guest) => boolean;
-    /** Lists the tab only for users with this privilege on the guest. */
-    needs?: string;
+    /** Lists the tab only for users who may call this method. */
+    needs?: GuestMethod;
     /** The tab that stands for this one in the first row. */
     under?: string;
 }
@@ -39,7 +40,7 @@ const timeline = lazy(() => import('./guest-timeline'));
 export const guestTabs: GuestTab[] = [
     { name: 'summary', title: () => t('summary') },
     // Console
-    { name: 'console', title: () => common('console'), view: lazy(() => import('./guest-console')), applies: (guest) => !guest.template, needs: 'VM.Console' },
+    { name: 'console', title: () => common('console'), view: lazy(() => import('./guest-console')), applies: (guest) => !guest.template, needs: 'POST ~/vncproxy' },
 
     // Configuration
     { name: 'hardware', title: (guest) => t(isVm(guest) ? 'hardware' : 'resources'), view: lazy(() => import('./guest-hardware')) },
@@ -48,15 +49,15 @@ export const guestTabs: GuestTab[] = [
     { name: 'firewall', title: () => places('firewall'), view: lazy(() => import('./guest-firewall')) },
     // Snapshots
     { name: 'snapshots', title: () => snapshots('timeline'), view: timeline, applies: (guest) => !guest.template },
-    { name: 'backups', title: () => backups('backups'), view: timeline, needs: 'VM.Backup', under: 'snapshots' },
+    { name: 'backups', title: () => backups('backups'), view: timeline, needs: 'POST /nodes/{node}/vzdump', under: 'snapshots' },
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },
     { name: 'changes', title: () => places('changes'), view: lazy(() => import('./guest-changes')), applies: (guest) => isUnlimited(guest) && isAtollAt(guest.site), under: 'tasks' },
     { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')), applies: isUnlimited, under: 'snapshots' },
     { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')), applies: isUnlimited },
-    { name: 'agent', title: () => t('tools'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },
-    { name: 'monitor', title: () => t('monitor'), view: lazy(() => import('./guest-monitor')), applies: isRealVm, needs: 'Sys.Audit', under: 'agent' },
+    { name: 'agent', title: () => t('tools'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'GET ~/agent/info' },
+    { name: 'monitor', title: () => t('monitor'), view: lazy(() => import('./guest-monitor')), applies: isRealVm, needs: 'POST ~/monitor', under: 'agent' },
 ];
 
 /** Returns the first row for the tabs that the user may see. */

@@ -1,9 +1,10 @@
 // One time line of a guest's snapshots and backups. The snapshots form a tree that ends in "Now".
 import { call, describeError } from '../../app/api';
 import { requestGuest } from '../../app/guest-calls';
-import { lacks, may } from '../../app/rights';
+import { callOn, lacksOn, may } from '../../app/rights';
 import { query } from '../../app/router';
 import type { Guest } from '../../core/resource';
+import { EVERY } from '../../core/rights';
 import { toText } from '../../core/schema';
 import { snapshotTitle } from '../../core/timeline';
 import { storageNames } from '../../forms/choices';
@@ -25,7 +26,6 @@ import { Timeline } from '../activity/timeline';
 
 const isSnapshot = (row: Row) => row.kind === 'snapshot';
 const isBackup = (row: Row) => row.kind === 'backup';
-const lacksOn = (guest: Guest, privilege: string) => lacks(`/vms/${guest.vmid}`, privilege);
 
 /** A storage that does not answer gives a row of the kind "problem". */
 async function readBackups({ node, vmid }: Guest): Promise<Row[]> {
@@ -36,9 +36,10 @@ async function readBackups({ node, vmid }: Guest): Promise<Row[]> {
                 { kind: 'problem', id: backups('unreadable', { storage, reason: describeError(error) }) },
             ],
         );
-    if (!may(`/vms/${vmid}`, 'VM.Backup')) return [{ kind: 'problem', id: t('backupsNeedGuestRight') }];
+    if (!may('POST /nodes/{node}/vzdump', { vmid }))
+        return [{ kind: 'problem', id: t('backupsNeedGuestRight') }];
     const storages = storageNames(node, 'backup');
-    if (storages.length === 0 && !may('/storage', 'Datastore.Audit'))
+    if (storages.length === 0 && !may(`GET ${CONTENT}`, { storage: EVERY }))
         return [{ kind: 'problem', id: t('backupsNeedStorageRight') }];
     return (await Promise.all(storages.map(read))).flat();
 }
@@ -53,13 +54,12 @@ async function readRows(guest: Guest): Promise<Row[]> {
 }
 
 function actionsOf(guest: Guest): RowAction[] {
-    const mayRollBack = may(`/vms/${guest.vmid}`, 'VM.Snapshot.Rollback');
     const rollback: RowAction = {
         name: 'rollback',
         icon: 'restart',
         label: t('rollBack'),
         applies: (row) => isSnapshot(row) && !row.snapstate,
-        refusal: mayRollBack ? undefined : lacksOn(guest, 'VM.Snapshot'),
+        refusal: lacksOn(guest, 'POST ~/snapshot/{snapname}/rollback'),
         run: (row) => void rollBack(guest, row),
     };
     return [
@@ -79,10 +79,12 @@ function TimelineSection({ guest }: GuestProps) {
         first: ['display-name', 'description'],
         reread: async () => row,
     });
-    const removeSnapshot = (row: Row) =>
-        previewedRemoval(toText(row.name), (params) =>
+    const removeSnapshot = (row: Row) => ({
+        ...previewedRemoval(toText(row.name), (params) =>
             requestGuest(guest, 'DELETE', '/snapshot/{snapname}', { ...params, ...snapshot(row) }),
-        );
+        ),
+        calls: callOn(guest, 'DELETE ~/snapshot/{snapname}'),
+    });
     return (
         <Section
             title={t('timeline')}
@@ -99,7 +101,7 @@ function TimelineSection({ guest }: GuestProps) {
                     <Timeline {...{ guest, rows, controls }} />
                 </>
             )}
-            refusal={(row) => lacksOn(guest, isBackup(row) ? 'VM.Backup' : 'VM.Snapshot')}
+
             add={false}
             edit={(row) => (isBackup(row) ? backup.edit(row) : isSnapshot(row) && editSnapshot(row))}
             remove={(row) => (isBackup(row) ? backup.remove(row) : isSnapshot(row) && removeSnapshot(row))}
@@ -108,7 +110,7 @@ function TimelineSection({ guest }: GuestProps) {
         >
             <Button
                 icon="storage"
-                refusal={lacksOn(guest, 'VM.Backup')}
+                refusal={lacksOn(guest, 'POST /nodes/{node}/vzdump')}
                 onClick={() => openPanel({ action: 'backup' })}
             >
                 {jobs('backUpNow')}
@@ -117,7 +119,7 @@ function TimelineSection({ guest }: GuestProps) {
                 <Button
                     kind="main"
                     icon="snapshot"
-                    refusal={lacksOn(guest, 'VM.Snapshot')}
+                    refusal={lacksOn(guest, 'POST ~/snapshot')}
                     onClick={() => openPanel({ add: '1' })}
                 >
                     {t('take')}

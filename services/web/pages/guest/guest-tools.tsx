@@ -1,16 +1,17 @@
 // The second row of tabs in the tools of a VM.
-import { may } from '../../app/rights';
+import { lacksOn } from '../../app/rights';
 import { SubtabLinks } from '../../forms/subtabs';
 import { t } from '../../texts/guest';
 import type { GuestProps } from './guest-tabs';
 
 const TOOLS = [
-    ['agent', 'VM.GuestAgent.Audit'],
-    ['monitor', 'Sys.Audit'],
+    ['agent', 'GET ~/agent/info'],
+    ['monitor', 'POST ~/monitor'],
 ] as const;
 
-export function ToolTabs({ guest: { vmid }, current }: GuestProps & { current: string }) {
-    const links = TOOLS.filter(([, privilege]) => may(`/vms/${vmid}`, privilege)).map(([name]) => ({
+export function ToolTabs({ guest, current }: GuestProps & { current: string }) {
+    const { vmid } = guest;
+    const links = TOOLS.filter(([, method]) => !lacksOn(guest, method)).map(([name]) => ({
         href: `/guest/${vmid}/${name}`,
         title: t(name),
     }));

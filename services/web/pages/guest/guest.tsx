@@ -2,7 +2,7 @@
 import { busyGuests } from '../../app/busy-guests';
 import { guestMenu } from '../../app/guest-actions';
 import { findGuest } from '../../app/resources';
-import { may, seesNodes } from '../../app/rights';
+import { lacksOn, seesNodes } from '../../app/rights';
 import { query } from '../../app/router';
 import { currentSite } from '../../app/site';
 import { findSite } from '../../app/sites';
@@ -100,7 +100,7 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
         );
     }
     const fitting = guestTabs.filter(({ applies }) => applies?.(guest) ?? true);
-    const listed = fitting.filter(({ needs }) => !needs || may(`/vms/${vmid}`, needs));
+    const listed = fitting.filter(({ needs }) => !needs || !lacksOn(guest, needs));
     const tabs = tabLinks(guest, listed, tab);
     const Summary = findSite(currentSite)?.status === 'away' ? LastState : GuestSummary;
     const View = tab === 'summary' ? Summary : fitting.find(({ name }) => name === tab)?.view;

@@ -1,6 +1,6 @@
 // The bin: deleted guests, each with one button that brings it back.
 import { call } from '../../app/api';
-import { may } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import { requestWithWarnings } from '../../app/tasks';
 import { runChange, useFresh } from '../../forms/data';
 import type { Api } from '../../gen/api';
@@ -60,6 +60,7 @@ function columns(): Column<Entry>[] {
                         kind="bare"
                         icon="trash"
                         label={t('removeNamed', { name: nameOf(row) })}
+                        refusal={lacks('DELETE /cluster/bin', { entry: row.entry })}
                         onClick={() => remove(row)}
                     />
                 </>
@@ -74,7 +75,9 @@ function Days() {
     const days = options.bin ?? USUAL_DAYS;
     if (days > 0) return <p class="muted">{t('about', { count: days })}</p>;
     const run = () => runChange(t('turnOn'), call('PUT /cluster/options', { bin: USUAL_DAYS }));
-    return <Note text={t('off')} cure={may('/', 'Sys.Modify') ? { label: t('turnOn'), run } : undefined} />;
+    return (
+        <Note text={t('off')} cure={may('PUT /cluster/options') ? { label: t('turnOn'), run } : undefined} />
+    );
 }
 
 export default function Bin() {
@@ -88,7 +91,14 @@ export default function Bin() {
                     ) : (
                         <Card
                             title={t('title')}
-                            action={<Button onClick={() => empty(rows)}>{t('empty')}</Button>}
+                            action={
+                                <Button
+                                    refusal={lacks('DELETE /cluster/bin', { all: 1 })}
+                                    onClick={() => empty(rows)}
+                                >
+                                    {t('empty')}
+                                </Button>
+                            }
                         >
                             <Table label={t('title')} columns={columns()} rows={rows} />
                         </Card>

@@ -69,11 +69,13 @@ function moveObstacle(
             cure: { label: t('showSnapshots'), href: `${place}/snapshots` },
         };
     if (needsStop && guest.status !== 'stopped') return { text: t('cannotMoveRunning') };
-    return may(`/vms/${guest.vmid}`, 'VM.Config.Disk') ? undefined : { text: t('cannotMoveRight') };
+    return may('POST /nodes/{node}/qemu/{vmid}/move_disk', { vmid: guest.vmid })
+        ? undefined
+        : { text: t('cannotMoveRight') };
 }
 
 async function replicationObstacle({ node, vmid }: Guest, targets: string[]): Promise<FormNote | undefined> {
-    if (!may(`/vms/${vmid}`, 'VM.Replicate')) return { text: t('cannotReplicateRight') };
+    if (!may('POST /cluster/replication', { vmid })) return { text: t('cannotReplicateRight') };
     const [{ obstacle }, jobs] = await Promise.all([
         call('GET /nodes/{node}/replication-check', { node, vmid }),
         call('GET /cluster/replication', {}),

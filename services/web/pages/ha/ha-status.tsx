@@ -11,6 +11,7 @@ import { useFreshApi } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
 import { closePanel, openPanel, Split } from '../../forms/panel';
 import { wordFor } from '../../forms/schema';
+import type { Method } from '../../gen/api';
 import type { IconName } from '../../ui/icon';
 import { Menu } from '../../ui/menu';
 import { Note } from '../../ui/note';
@@ -33,9 +34,8 @@ const OPERATIONS = {
     endMaintenance: ['play', 'DELETE /cluster/ha/nodes/{node}/maintenance'],
     disarm: ['stop', 'POST /cluster/ha/status/disarm-ha'],
     arm: ['check', 'POST /cluster/ha/status/arm-ha'],
-} satisfies Record<string, [IconName, string]>;
+} satisfies Record<string, [IconName, Method]>;
 
-const refusal = () => lacks('/', 'Sys.Console');
 const toneOf = (state = '') =>
     /^(error|fence|recovery)/.test(state) ? 'bad' : state === 'started' ? 'ok' : '';
 
@@ -56,7 +56,11 @@ function Guests({ rows }: { rows: Rows }) {
             minor: true,
         },
     ];
-    const add = { label: t('addGuest'), href: '/ha/resources?add=1', refusal: refusal() };
+    const add = {
+        label: t('addGuest'),
+        href: '/ha/resources?add=1',
+        refusal: lacks('POST /cluster/ha/resources'),
+    };
     return (
         <Card title={common('guests')}>
             {rows.length > 0 ? (
@@ -81,7 +85,12 @@ function Nodes({ rows }: { rows: Rows }) {
     const toggle = (node: string) => {
         const action = isInMaintenance(agentOf(node)) ? 'endMaintenance' : 'startMaintenance';
         const run = () => openPanel({ action, for: node });
-        const item = { icon: OPERATIONS[action][0], label: sections(action), refusal: refusal(), run };
+        const item = {
+            icon: OPERATIONS[action][0],
+            label: sections(action),
+            refusal: lacks(OPERATIONS[action][1], { node }),
+            run,
+        };
         return <Menu label={forms('actionsFor', { name: node })} items={() => [item]} />;
     };
     const watchdog = (node: string): string => {
@@ -114,7 +123,7 @@ function Manager({ rows }: { rows: Rows }) {
         offered.map((action) => ({
             icon: OPERATIONS[action][0],
             label: sections(action),
-            refusal: OPERATIONS[action][1].startsWith('GET') ? undefined : refusal(),
+            refusal: lacks(OPERATIONS[action][1]),
             run: () => openPanel({ action }),
         }));
     const isSilent = managerIsSilent(master?.status);

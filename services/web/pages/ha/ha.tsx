@@ -1,5 +1,6 @@
 // High availability: status, resources, rules, groups and fence devices.
 import { resourcesOf } from '../../app/resources';
+import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import type { Guest } from '../../core/resource';
 import { splitList, toText } from '../../core/schema';
@@ -28,7 +29,6 @@ import { HaStatus } from './ha-status';
 import { NodesTabs } from '../node/nodes-tabs';
 import type { PlaceProps } from '../places';
 
-const NEEDS: [string, string] = ['/', 'Sys.Console'];
 const RESOURCE = '/cluster/ha/resources/{sid}';
 
 function Reading({ method, params }: { method: string; params: Row }) {
@@ -72,7 +72,6 @@ function Resources() {
                 'max_relocate',
                 'comment',
             ]}
-            needs={NEEDS}
             empty={t('noResources')}
             add={newResourceForm(remedies, query.value.get('for') ?? '', managed)}
             edit={resourceForm}
@@ -112,7 +111,6 @@ function Rules() {
                 'errors',
             ]}
             first={['rule', 'type', 'resources', 'nodes', 'strict', 'affinity', 'disable', 'comment']}
-            needs={NEEDS}
             empty={t('noRules')}
             add={{ ...form, initial: { type: 'node-affinity', affinity: 'negative' } }}
             edit={() => form}
@@ -128,7 +126,6 @@ function Groups() {
             api="/cluster/ha/groups"
             id="group"
             columns={['group', nodesColumn(), 'restricted', 'nofailback', 'comment']}
-            needs={NEEDS}
             empty={t('noHaGroups')}
             add={{ ...groupForm(), hide: ['type'] }}
             edit={groupForm}
@@ -163,7 +160,15 @@ function Fencing() {
                 ...fenceForm(),
             }}
             edit={fenceForm}
-            actions={[{ name: 'test', icon: 'power', label: t('testDevice'), view: power }]}
+            actions={[
+                {
+                    name: 'test',
+                    icon: 'power',
+                    label: t('testDevice'),
+                    view: power,
+                    refusal: lacks('GET /cluster/ha/fencing/{node}/power'),
+                },
+            ]}
         />
     );
 }

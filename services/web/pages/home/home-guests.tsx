@@ -40,7 +40,7 @@ function CardButtons({ guest }: { guest: Guest }) {
                     icon="terminal"
                     kind={power?.name === 'shutdown' ? 'main' : undefined}
                     label={named(common('console'))}
-                    refusal={refusalFor(guest, 'VM.Console')}
+                    refusal={refusalFor(guest, 'POST ~/vncproxy')}
                     onClick={() => go(`${placeOf(guest)}/console`)}
                 >
                     {common('console')}

@@ -1,6 +1,7 @@
 // The place that imports machines from an ESXi host or from OVA files.
 import { useState } from 'preact/hooks';
 import { call } from '../../app/api';
+import { neededPool } from '../../app/guest-pools';
 import { findGuest } from '../../app/resources';
 import { lacks } from '../../app/rights';
 import { query, setQuery } from '../../app/router';
@@ -15,7 +16,6 @@ import { Card, Head, Loaded } from '../../ui/parts';
 import { t as gallery } from '../../texts/gallery';
 import { t } from '../../texts/machine-import';
 import { onlineNodes, storageFor } from '../create/create';
-import { neededPool } from '../create/create-form';
 import { NodeChooser } from '../create/create-gallery';
 import { MachineList, type Selected, type Selection } from './import-machines';
 import { CALLS_AT_ONCE, isBeingImported, Runs, startImports } from './import-runs';
@@ -70,7 +70,13 @@ function refusalOf({ items, hasFreeId }: Selection, target: Target): string | un
     const unready = items.find((item) => !item.metadata || isRunning(item.metadata) || !hasFreeId(item));
     if (items.length === 0) return t('chooseFirst');
     if (unready) return t('notReady', { name: unready.title });
-    return target.storage ? lacks(`/storage/${target.storage}`, 'Datastore.AllocateSpace') : t('noStorage');
+    return target.storage
+        ? lacks('POST /nodes/{node}/qemu', {
+              storage: target.storage,
+              vmid: items[0].vmid,
+              pool: neededPool(items[0].vmid),
+          })
+        : t('noStorage');
 }
 
 function SourceRow({ node, host }: { node: string; host: string }) {
@@ -83,10 +89,7 @@ function SourceRow({ node, host }: { node: string; host: string }) {
                 choices={[...hostNames(node), { value: '', label: t('files') }]}
                 onChange={(value) => setQuery({ host: value || '-' })}
             />
-            <Button
-                refusal={lacks('/storage', 'Datastore.Allocate')}
-                onClick={() => openPanel({ action: 'connect' })}
-            >
+            <Button refusal={lacks('POST /storage')} onClick={() => openPanel({ action: 'connect' })}>
                 {t('connect')}
             </Button>
             {!host && (

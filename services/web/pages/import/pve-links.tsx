@@ -6,20 +6,9 @@ import { t as places } from '../../texts/places';
 import { t } from '../../texts/pve-links';
 
 export const PVE_PLACE = '/create/pve';
-/** The preset whole_cluster of the protos. */
-const PRIVILEGES = [
-    'Sys.Modify',
-    'Sys.Console',
-    'Permissions.Modify',
-    'User.Modify',
-    'Realm.Allocate',
-    'Datastore.Allocate',
-    'VM.Allocate',
-    'SDN.Allocate',
-];
 
 export function importRefusal(): string | undefined {
-    return PRIVILEGES.map((privilege) => lacks('/', privilege)).find(Boolean);
+    return lacks('POST /cluster/import/pve');
 }
 
 export function offersImport(): boolean {

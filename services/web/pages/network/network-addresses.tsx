@@ -1,7 +1,7 @@
 // The addresses that the IPAMs have assigned. A change takes effect at once.
 import { request } from '../../app/api';
 import { findGuest } from '../../app/resources';
-import { lacks, may, mayBelow } from '../../app/rights';
+import { may } from '../../app/rights';
 import { query } from '../../app/router';
 import { isOn, toValues, type Values } from '../../core/schema';
 import { BUILT_IN_IPAM, freeAddress, ipamOf, type Sdn } from '../../core/network/sdn';
@@ -15,8 +15,6 @@ import { t as network } from '../../texts/network';
 import { SDN, readServerNames, useSdn, zoneOf } from './network-data';
 
 const API = `${SDN}/vnets/{vnet}/ips`;
-
-const pathOf = ({ zone, vnet }: Row) => `/sdn/zones/${zone}/${vnet}`;
 
 /** A user may see addresses without seeing their IPAM. */
 async function readAddresses(sdn: Sdn): Promise<Values[]> {
@@ -43,8 +41,7 @@ function managedVnets(sdn: Sdn): Values[] {
     const withSubnet = new Set(sdn.subnets.filter(({ state }) => state !== 'new').map(({ vnet }) => vnet));
     const hasIpam = (zone: Values) => !zone.type || ipamOf(zone);
     return sdn.vnets.filter(
-        (vnet) =>
-            withSubnet.has(vnet.vnet) && hasIpam(zoneOf(sdn, vnet)) && may(pathOf(vnet), 'SDN.Allocate'),
+        (vnet) => withSubnet.has(vnet.vnet) && hasIpam(zoneOf(sdn, vnet)) && may(`POST ${API}`, vnet),
     );
 }
 
@@ -132,10 +129,7 @@ export function Addresses() {
             read={read}
             nameOf={({ ip }) => String(ip)}
             columns={columns as Column<Row>[]}
-            addRefusal={
-                mayBelow('/sdn/zones', 'SDN.Allocate') ? undefined : lacks('/sdn/zones', 'SDN.Allocate')
-            }
-            refusal={(row) => lacks(pathOf(row), 'SDN.Allocate')}
+            facts={({ zone, vnet }) => ({ zone, vnet })}
             empty={t('noAddresses')}
             add={reserveForm(sdn, known)}
             edit={(row) => changeForm(row as Values)}

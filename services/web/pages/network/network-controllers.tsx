@@ -1,5 +1,7 @@
 // The controllers: EVPN, BGP and IS-IS.
-import { useCall } from '../../app/use-api';
+import { call } from '../../app/api';
+import { may } from '../../app/rights';
+import { useLoad } from '../../app/use-api';
 import { ofOtherTypes } from '../../core/form-layout';
 import { splitList, type Values } from '../../core/schema';
 import { kept, routeMapNames, type Sdn } from '../../core/network/sdn';
@@ -64,9 +66,10 @@ function describePeers(controller: Values): string {
 
 export function Controllers() {
     const sdn = useSdn();
-    const addresses = (useCall('GET /cluster/status', {}).data ?? []).flatMap(
-        ({ type, ip }) => (type === 'node' && ip) || [],
-    );
+    const addresses = (
+        useLoad('status', async () => (may('GET /cluster/status') ? call('GET /cluster/status', {}) : []))
+            .data ?? []
+    ).flatMap(({ type, ip }) => (type === 'node' && ip) || []);
     return (
         <PendingSection
             thing="controller"
@@ -87,7 +90,6 @@ export function Controllers() {
                 },
                 { title: t('peers'), cell: describePeers, minor: true },
             ]}
-            needs={['/sdn/controllers', 'SDN.Allocate']}
             empty={t('noControllers')}
             form={(controller) => controllerForm(sdn, addresses, controller)}
         />

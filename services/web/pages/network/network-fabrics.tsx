@@ -1,5 +1,4 @@
 // The fabrics. The address ?fabric=NAME shows the nodes of one, with their neighbours and routes.
-import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { useLoad } from '../../app/use-api';
 import { ofOtherTypes } from '../../core/form-layout';
@@ -180,8 +179,6 @@ function Members({ fabric }: { fabric: Values }) {
                     ? { title: t('endpoint'), cell: endpointOf, minor: true }
                     : { title: t('interfaces'), cell: linksOf, minor: true },
             ]}
-            needs={[`/sdn/fabrics/${fabric.id}`, 'SDN.Allocate']}
-            refusal={(member) => lacks(`/nodes/${member.node_id}`, 'Sys.Modify')}
             empty={t(isOn(fabric.all_nodes) ? 'allJoin' : isWireguard ? 'noPeers' : 'noMembers')}
             form={(member) => memberForm(sdn, fabric, member)}
             actions={[stateAction(sdn, fabric)]}
@@ -221,8 +218,6 @@ export function Fabrics() {
                 },
                 { title: common('nodes'), cell: nodesLink },
             ]}
-            addRefusal={lacks('/sdn/fabrics', 'SDN.Allocate')}
-            refusal={({ id }) => lacks(`/sdn/fabrics/${id}`, 'SDN.Allocate')}
             empty={t('noFabrics')}
             form={(fabric) => fabricForm(sdn, fabric)}
             actions={[

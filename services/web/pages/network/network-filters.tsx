@@ -1,5 +1,4 @@
 // The filters of routes: prefix lists and route maps.
-import { lacks } from '../../app/rights';
 import type { Values } from '../../core/schema';
 import { itemsOf, kept, routeMapNames, type Sdn } from '../../core/network/sdn';
 import { ItemList } from '../../forms/item-list';
@@ -41,8 +40,6 @@ export function PrefixLists() {
                 { title: common('name'), cell: ({ id }) => id },
                 { title: t('entries'), cell: describePrefixes },
             ]}
-            addRefusal={lacks('/sdn/prefix-lists', 'SDN.Allocate')}
-            refusal={({ id }) => lacks(`/sdn/prefix-lists/${id}`, 'SDN.Allocate')}
             empty={t('noPrefixLists')}
             form={() => ({ ...filterTexts(), first: ['id', 'entries'] })}
         />
@@ -104,8 +101,6 @@ export function RouteMaps() {
                 },
                 { title: t('changes'), cell: ({ set }) => describeItems('set', set), minor: true },
             ]}
-            addRefusal={lacks('/sdn/route-maps', 'SDN.Allocate')}
-            refusal={(rule) => lacks(`/sdn/route-maps/${rule['route-map-id']}`, 'SDN.Allocate')}
             empty={t('noRouteMaps')}
             form={(rule) => ruleForm(sdn, rule)}
         />

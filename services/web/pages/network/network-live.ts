@@ -41,7 +41,7 @@ async function readNode({ node, status }: Resource, address?: string): Promise<L
 
 /** Only a user who may audit the cluster learns the addresses of its nodes. */
 async function readNodes(nodes: Resource[]): Promise<LiveNode[]> {
-    const members = may('/', 'Sys.Audit') ? await call('GET /cluster/status', {}) : [];
+    const members = may('GET /cluster/status') ? await call('GET /cluster/status', {}) : [];
     const addressOf = (node: string) =>
         members.find(({ type, name }) => type === 'node' && name === node)?.ip;
     return Promise.all(nodes.map((resource) => readNode(resource, addressOf(resource.node))));

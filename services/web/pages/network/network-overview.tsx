@@ -114,7 +114,7 @@ function CheckForm({ sdn }: { sdn: Sdn }) {
 }
 
 function PrivateButton() {
-    const refusal = lacks('/sdn', 'SDN.Allocate') ?? lacks('/sdn/zones', 'SDN.Allocate');
+    const refusal = lacks('POST /cluster/sdn/networks');
     return (
         <Button kind="main" icon="plus" refusal={refusal} onClick={() => openPanel({ action: 'private' })}>
             {t('private')}
@@ -128,7 +128,7 @@ function Toolbar() {
             <Filter />
             <Button
                 icon="check"
-                refusal={lacks('/sdn', 'SDN.Audit') ?? lacks('/', 'Sys.Audit')}
+                refusal={lacks('POST /cluster/sdn/check')}
                 onClick={() => openPanel({ action: 'check' })}
             >
                 {t('check')}

@@ -50,7 +50,7 @@ async function discard(changes: Change[]): Promise<void> {
 
 function DiscardButton({ changes }: { changes: Change[] }) {
     return (
-        <Button refusal={lacks('/sdn', 'SDN.Allocate')} onClick={() => discard(changes)}>
+        <Button refusal={lacks('POST /cluster/sdn/rollback')} onClick={() => discard(changes)}>
             {t('discard')}
         </Button>
     );
@@ -122,9 +122,9 @@ function NodeReview({ node, open }: { node: string; open: boolean }) {
 
 function Nodes() {
     const online = onlineNodes();
-    const nodes = nodeNames().filter((node) => may(`/nodes/${node}`, 'Sys.Audit'));
+    const nodes = nodeNames().filter((node) => may('GET /cluster/sdn/dry-run', { node }));
     if (nodes.length === 0)
-        return <Note tone="info" text={`${t('noDryRun')} ${lacks('/nodes', 'Sys.Audit') ?? ''}`} />;
+        return <Note tone="info" text={`${t('noDryRun')} ${lacks('GET /cluster/sdn/dry-run') ?? ''}`} />;
     return nodes.map((node) => (
         <Card key={node} title={node}>
             {online.includes(node) ? (
@@ -153,12 +153,7 @@ function Buttons({ changes, onApply }: { changes: Change[]; onApply: () => void 
     };
     return (
         <div class="row">
-            <Button
-                kind="main"
-                busy={task !== undefined}
-                refusal={lacks('/sdn', 'SDN.Allocate')}
-                onClick={apply}
-            >
+            <Button kind="main" busy={task !== undefined} refusal={lacks('PUT /cluster/sdn')} onClick={apply}>
                 {t('apply')}
             </Button>
             {task === undefined ? (

@@ -14,7 +14,7 @@ type Design = Partial<FormSpec>;
 
 interface Props extends Pick<
     SectionProps,
-    'thing' | 'title' | 'api' | 'params' | 'needs' | 'addRefusal' | 'back' | 'empty' | 'actions' | 'children'
+    'thing' | 'title' | 'api' | 'params' | 'back' | 'empty' | 'actions' | 'children'
 > {
     kind: Kind;
     /** The path of one entry. The entry has a value for each of its parameters. */
@@ -22,7 +22,8 @@ interface Props extends Pick<
     /** The first column gets the mark of a pending change. */
     columns: Column<Values>[];
     filter?: (entry: Values) => boolean;
-    refusal?: (entry: Values) => string | undefined;
+    /** The zone of a new entry. */
+    zone?: string;
     /** Designs the form for an entry, or for a new one. */
     form: (entry?: Values) => Design;
     addTitle: string;
@@ -39,7 +40,7 @@ export function requiredInputs(method: string, names: string[]): Design['extra']
     );
 }
 
-export function PendingSection({ kind, item, columns, filter, refusal, form, addTitle, ...section }: Props) {
+export function PendingSection({ kind, item, columns, filter, zone, form, addTitle, ...section }: Props) {
     const addressOf = (entry: Row) =>
         Object.fromEntries([...item.matchAll(/\{(.+?)\}/g)].map(([, name]) => [name, String(entry[name])]));
     const withoutLock = (design: Design) => ({ ...design, hide: ['lock-token', ...(design.hide ?? [])] });
@@ -60,7 +61,7 @@ export function PendingSection({ kind, item, columns, filter, refusal, form, add
             item={item}
             read={read}
             columns={[{ ...first, cell: marked }, ...others] as Column<Row>[]}
-            refusal={refusal as SectionProps['refusal']}
+            facts={(entry) => ({ zone, ...entry })}
             add={{ title: addTitle, ...withoutLock(form()) }}
             edit={(row) =>
                 row.state !== 'deleted' && {

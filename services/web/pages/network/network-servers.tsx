@@ -73,7 +73,6 @@ export function Ipams() {
             api={`${SDN}/ipams`}
             id="ipam"
             columns={columnsOf(useSdn(), ['ipam'])}
-            needs={['/sdn/ipams', 'SDN.Allocate']}
             empty={t('noIpams')}
             add={{ title: t('newIpam'), ...ipamForm(true) }}
             edit={({ type }) => type !== 'pve' && ipamForm(false)}
@@ -90,7 +89,6 @@ export function NameServers() {
             api={`${SDN}/dns`}
             id="dns"
             columns={columnsOf(useSdn(), ['dns', 'reversedns'])}
-            needs={['/sdn/dns', 'SDN.Allocate']}
             empty={t('noNameServers')}
             add={{ title: t('newNameServer'), ...dnsForm(true) }}
             edit={() => dnsForm(false)}

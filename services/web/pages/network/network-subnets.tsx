@@ -65,6 +65,7 @@ export function Subnets({ vnet }: { vnet: Values }) {
             api={`${SDN}/vnets/{vnet}/subnets`}
             item={`${SDN}/vnets/{vnet}/subnets/{subnet}`}
             params={{ vnet: vnet.vnet }}
+            zone={vnet.zone}
             filter={(subnet) => subnet.vnet === vnet.vnet}
             columns={[
                 { title: t('subnet'), cell: ({ cidr }) => cidr },
@@ -72,7 +73,6 @@ export function Subnets({ vnet }: { vnet: Values }) {
                 { title: 'SNAT', cell: ({ snat }) => common(isOn(snat) ? 'yes' : 'no'), minor: true },
                 { title: t('ranges'), cell: describeRanges, minor: true },
             ]}
-            needs={[`/sdn/zones/${vnet.zone}/${vnet.vnet}`, 'SDN.Allocate']}
             empty={t('noSubnets')}
             form={(subnet) => subnetForm(zone, vnet, subnet)}
         />

@@ -91,7 +91,7 @@ function actionsOf(sdn: Sdn): RowAction[] {
         icon: 'trash',
         label: t('removeNetwork'),
         applies: ({ vnet, zone, state }) => vnet === zone && !state,
-        refusal: lacks('/sdn', 'SDN.Allocate'),
+        refusal: ({ vnet }) => lacks('DELETE /cluster/sdn/networks/{name}', { name: vnet }),
         run: ({ vnet }) => void removeNetwork(String(vnet)),
     };
     const firewall: RowAction = {
@@ -117,7 +117,7 @@ export function Vnets() {
     const sdn = useSdn();
     const chosen = sdn.vnets.find(({ vnet }) => vnet === query.value.get('vnet'));
     if (chosen) return <Subnets key={chosen.vnet} vnet={chosen} />;
-    const zones = kept(sdn.zones).filter(({ zone }) => may(`/sdn/zones/${zone}`, 'SDN.Allocate'));
+    const zones = kept(sdn.zones).filter(({ zone }) => may('POST /cluster/sdn/vnets', { zone }));
     return (
         <PendingSection
             thing="vnet"
@@ -136,8 +136,6 @@ export function Vnets() {
                     cell: ({ vnet, state }) => state !== 'deleted' && <SubnetsLink vnet={vnet} />,
                 },
             ]}
-            addRefusal={zones.length > 0 ? undefined : lacks('/sdn/zones', 'SDN.Allocate')}
-            refusal={({ zone, vnet }) => lacks(`/sdn/zones/${zone}/${vnet}`, 'SDN.Allocate')}
             empty={t('noVnets')}
             form={(vnet) => vnetForm(sdn, zones, vnet)}
             actions={actionsOf(sdn)}

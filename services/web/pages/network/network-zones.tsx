@@ -1,5 +1,4 @@
 // The zones, with a form that shows only the settings of the chosen type.
-import { lacks } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
 import { ofOtherTypes } from '../../core/form-layout';
 import { isBridge } from '../../core/network/interfaces';
@@ -185,8 +184,6 @@ export function Zones() {
                 },
                 { title: t('vnets'), cell: vnetsOf, minor: true },
             ]}
-            addRefusal={lacks('/sdn/zones', 'SDN.Allocate')}
-            refusal={({ zone }) => lacks(`/sdn/zones/${zone}`, 'SDN.Allocate')}
             empty={t('noZones')}
             form={(zone) => zoneForm(sdn, offers, zone)}
             actions={[stateAction()]}

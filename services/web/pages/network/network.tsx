@@ -1,9 +1,10 @@
 // The network of the cluster: zones, vnets, routing and addresses.
-import { mayBelow } from '../../app/rights';
+import { may } from '../../app/rights';
 import { query } from '../../app/router';
 import { useFresh } from '../../forms/data';
 import { FoldingTabs, Subtabs } from '../../forms/subtabs';
 import type { Probe } from '../../forms/use-unused';
+import type { Method } from '../../gen/api';
 import { Loaded } from '../../ui/parts';
 import { t } from '../../texts/network';
 import { t as places } from '../../texts/places';
@@ -46,10 +47,10 @@ const VIEWS = {
     'prefix-lists': PrefixLists,
 };
 
-/** The permissions of a tab lie below /sdn/NAME, or with those of the zones. */
 function isAllowed(name: string): boolean {
-    const path = name === 'vnets' || name === 'addresses' ? '/sdn/zones' : `/sdn/${name}`;
-    return name === 'overview' || mayBelow(path, 'SDN.Audit') || mayBelow(path, 'SDN.Allocate');
+    if (name === 'overview') return true;
+    if (name === 'vnets' || name === 'addresses') return may('GET /cluster/sdn/vnets/{vnet}');
+    return may(`GET /cluster/sdn/${name === 'fabrics' ? 'fabrics/all' : name}` as Method);
 }
 
 const PROBES: Record<string, Probe> = {

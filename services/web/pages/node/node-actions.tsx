@@ -1,7 +1,7 @@
 // The actions on a node, for the list of nodes and for the page of a node.
 import { call } from '../../app/api';
 import { resourcesOf, store } from '../../app/resources';
-import { lacks, mayAnywhere } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import { runTask } from '../../app/tasks';
 import { ask, confirm } from '../../ui/dialog';
 import type { MenuItem } from '../../ui/menu';
@@ -11,11 +11,6 @@ import { t as system } from '../../texts/system';
 
 /** The search finds an action by the terms of its name. */
 type NodeAction = MenuItem & { name: string };
-
-/** Returns the reason why the user may not change the membership of the cluster. */
-export function lacksClusterRights(): string | undefined {
-    return lacks('/', 'Sys.Modify') ?? lacks('/', 'Permissions.Modify');
-}
 
 export function otherNodes(node: string): string[] {
     const online = resourcesOf('node').filter((other) => other.status === 'online' && other.node !== node);
@@ -109,7 +104,8 @@ function removeItem(node: string): NodeAction[] {
     const nodes = resourcesOf('node');
     if (nodes.length < 2) return [];
     const online = nodes.some((other) => other.node === node && other.status === 'online');
-    const refusal = lacksClusterRights() ?? (online ? t('stillOnline') : undefined);
+    const refusal =
+        lacks('DELETE /cluster/config/nodes/{node}', { node }) ?? (online ? t('stillOnline') : undefined);
     return [
         {
             icon: 'trash',
@@ -143,7 +139,7 @@ async function askCeph(node: string): Promise<string> {
 /** The node stays up if a guest that should move could not. */
 async function power(node: string, command: 'reboot' | 'shutdown'): Promise<void> {
     const count = countRunning(node);
-    const fields = count > 0 && otherNodes(node).length > 0 && mayAnywhere('VM.Migrate') && (
+    const fields = count > 0 && otherNodes(node).length > 0 && may('POST /nodes/{node}/drain', { node }) && (
         <label class="check">
             <input type="checkbox" name="drain" defaultChecked />
             {t('drainFirst')}
@@ -166,12 +162,12 @@ async function power(node: string, command: 'reboot' | 'shutdown'): Promise<void
 
 function powerItems(node: string): NodeAction[] {
     const isOnline = store.peek(`node/${node}`)?.status === 'online';
-    const refusal = lacks(`/nodes/${node}`, 'Sys.PowerMgmt') ?? (isOnline ? undefined : t('isOffline'));
+    const refusal = lacks('POST /nodes/{node}/status', { node }) ?? (isOnline ? undefined : t('isOffline'));
     const wake: NodeAction = {
         icon: 'plug',
         name: 'wake',
         label: system('wake'),
-        refusal: lacks(`/nodes/${node}`, 'Sys.PowerMgmt'),
+        refusal: lacks('POST /nodes/{node}/wakeonlan', { node }),
         run: () =>
             void runTask(`${system('wake')} · ${node}`, call('POST /nodes/{node}/wakeonlan', { node })),
     };
@@ -199,46 +195,53 @@ function maintenanceItem(node: string): NodeAction[] {
     const label = t('endMaintenance');
     const run = () =>
         void runTask(`${label} · ${node}`, call('DELETE /cluster/ha/nodes/{node}/maintenance', { node }));
-    return [{ icon: 'wrench', name: 'endMaintenance', label, refusal: lacks('/', 'Sys.Console'), run }];
+    return [
+        {
+            icon: 'wrench',
+            name: 'endMaintenance',
+            label,
+            refusal: lacks('DELETE /cluster/ha/nodes/{node}/maintenance', { node }),
+            run,
+        },
+    ];
 }
 
 export function nodeMenu(node: string): NodeAction[] {
-    const needs = (privilege: string) => (mayAnywhere(privilege) ? undefined : lacks('/vms', privilege));
     const alone = otherNodes(node).length ? undefined : t('noOtherNode');
     return [
         {
             icon: 'play',
             name: 'startAll',
             label: t('startAll'),
-            refusal: needs('VM.PowerMgmt'),
+            refusal: lacks('POST /nodes/{node}/startall', { node }),
             run: () => void startAll(node),
         },
         {
             icon: 'power',
             name: 'stopAll',
             label: t('stopAll'),
-            refusal: needs('VM.PowerMgmt'),
+            refusal: lacks('POST /nodes/{node}/stopall', { node }),
             run: () => void stopAll(node),
         },
         {
             icon: 'pause',
             name: 'suspendAll',
             label: t('suspendAll'),
-            refusal: needs('VM.PowerMgmt'),
+            refusal: lacks('POST /nodes/{node}/suspendall', { node }),
             run: () => void suspendAll(node),
         },
         {
             icon: 'move',
             name: 'migrateAll',
             label: t('migrateAll'),
-            refusal: needs('VM.Migrate') ?? alone,
+            refusal: lacks('POST /nodes/{node}/migrateall', { node }) ?? alone,
             run: () => void migrateAll(node),
         },
         {
             icon: 'move',
             name: 'drain',
             label: t('drain'),
-            refusal: needs('VM.Migrate') ?? alone,
+            refusal: lacks('POST /nodes/{node}/drain', { node }) ?? alone,
             run: () => void drain(node),
         },
         ...maintenanceItem(node),

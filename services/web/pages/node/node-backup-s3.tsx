@@ -215,7 +215,7 @@ export function Endpoints({ node }: { node: string }) {
             method: `PUT ${ENDPOINTS}/{id}/check`,
             fixed: { node, id: toText(row.id) },
             first: ['bucket'],
-            suggestions: { bucket: lookUp(toText(row.id))?.data ?? [] },
+            suggestions: () => ({ bucket: lookUp(toText(row.id))?.data ?? [] }),
             result: (answer) => <Abilities answer={answer as Row} />,
         }),
     };
@@ -238,7 +238,6 @@ export function Endpoints({ node }: { node: string }) {
                 'path-style',
                 'fingerprint',
             ]}
-            needs={[`/nodes/${node}`, 'Sys.Modify']}
             empty={t('noEndpoints')}
             add={endpointTexts()}
             edit={() => endpointTexts()}

@@ -139,6 +139,7 @@ function storeActions(node: string): RowAction[] {
             name: 'prune',
             icon: 'snapshot',
             label: t('prune'),
+            refusal: ({ store }) => lacks(`POST ${API}/{store}/prune`, { node, store }),
             run: async (row) => (await import('../backup/backup-prune')).pruneStore(node, toText(row.store)),
             applies: writes,
         },
@@ -147,6 +148,7 @@ function storeActions(node: string): RowAction[] {
             name: 'copy',
             icon: 'upload',
             label: s3('copy'),
+            refusal: ({ store }) => lacks(`POST ${API}/{store}/s3-sync`, { node, store }),
             applies: (row) => !isInBucket(row),
             run: (row) => go(addressOf(node, { store: toText(row.store), view: 'sync', action: 'copy' })),
         },
@@ -214,21 +216,18 @@ function Stores({ node }: { node: string }) {
             panel={['bucket', 'server', 'key'].includes(action) && <StoresPanel {...{ node, action }} />}
         >
             <Button
-                refusal={lacks(`/nodes/${node}`, 'Sys.Modify')}
+                refusal={lacks(`PUT ${SERVER}`, { node })}
                 onClick={() => openPanel({ action: 'server' })}
             >
                 {t('server')}
             </Button>
             <Button
-                refusal={lacks(`/nodes/${node}`, 'Sys.Audit')}
+                refusal={lacks('GET /nodes/{node}/s3-endpoints', { node })}
                 onClick={() => go(addressOf(node, { view: 'endpoints' }))}
             >
                 {s3('endpoints')}
             </Button>
-            <Button
-                refusal={lacks(`/nodes/${node}`, 'Sys.Modify')}
-                onClick={() => openPanel({ action: 'bucket' })}
-            >
+            <Button refusal={lacks(`POST ${API}`, { node })} onClick={() => openPanel({ action: 'bucket' })}>
                 {s3('addStore')}
             </Button>
         </Section>
@@ -246,7 +245,7 @@ async function deleteSnapshots(where: StoreProps, what: 'snapshot' | 'group', pa
 }
 
 function deletions(where: StoreProps): RowAction[] {
-    const refusal = lacks(`/datastore/${where.store}`, 'Datastore.Allocate');
+    const refusal = lacks(`DELETE ${API}/{store}/snapshots`, { ...where });
     return [
         {
             name: 'delete',
@@ -319,7 +318,6 @@ function Syncs({ node, store, stores }: StoreProps & { stores?: Row[] }) {
                 { title: t('lastRun'), cell: (row) => <LastRun row={row} job="last" /> },
             ]}
             first={['id', 'remote', 'direction', 'schedule', 'remove-vanished', 'resync-corrupt']}
-            needs={[`/datastore/${store}`, 'Datastore.Allocate']}
             empty={t('noSyncs')}
             actions={[{ name: 'run', icon: 'play', label: t('run'), form }]}
             edit={(row) => ({ absent: () => (row.s3 ? ['resync-corrupt'] : []) })}
@@ -329,7 +327,7 @@ function Syncs({ node, store, stores }: StoreProps & { stores?: Row[] }) {
             }
         >
             <Button
-                refusal={lacks(`/datastore/${store}`, 'Datastore.Allocate')}
+                refusal={lacks(`POST ${API}/{store}/s3-sync`, { node, store })}
                 onClick={() => openPanel({ action: 'copy' })}
             >
                 {s3('copy')}

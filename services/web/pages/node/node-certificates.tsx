@@ -8,7 +8,7 @@ import { FormPanel } from '../../forms/form';
 import { closePanel, openPanel, Split } from '../../forms/panel';
 import { TextFile } from '../../forms/text-file';
 import type { FormSpec } from '../../forms/use-form';
-import type { Api } from '../../gen/api';
+import type { Api, Method } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Note } from '../../ui/note';
@@ -21,7 +21,7 @@ type Certificate = Api['GET /nodes/{node}/certificates/info']['out'][number];
 const SLOTS = [0, 1, 2, 3, 4, 5].map((index) => `acmedomain${index}`);
 
 async function readAcme(node: string) {
-    if (!may('/', 'Sys.Modify')) return undefined;
+    if (!may('GET /cluster/acme/plugins')) return undefined;
     const [config, accounts, plugins] = await Promise.all([
         call('GET /nodes/{node}/config', { node }),
         call('GET /cluster/acme/account', {}),
@@ -129,7 +129,7 @@ async function remove(node: string, revokes: boolean): Promise<void> {
 function CertificateCard({ node, row }: { node: string; row: Certificate }) {
     const { origin = '', notafter = 0, pem = '' } = row;
     const isAuthority = row.filename === 'pve-root-ca.pem';
-    const refusal = lacks(`/nodes/${node}`, 'Sys.Modify');
+
     const renew = () =>
         runChange(t('renew'), call('PUT /nodes/{node}/certificates/acme/certificate', { node, force: true }));
     const action = (
@@ -144,17 +144,26 @@ function CertificateCard({ node, row }: { node: string; row: Certificate }) {
                 </a>
             )}
             {origin === 'acme' && (
-                <Button refusal={refusal} onClick={renew}>
+                <Button
+                    refusal={lacks('PUT /nodes/{node}/certificates/acme/certificate', { node })}
+                    onClick={renew}
+                >
                     {t('renew')}
                 </Button>
             )}
             {origin === 'acme' && (
-                <Button refusal={refusal} onClick={() => remove(node, true)}>
+                <Button
+                    refusal={lacks('DELETE /nodes/{node}/certificates/acme/certificate', { node })}
+                    onClick={() => remove(node, true)}
+                >
                     {t('revoke')}
                 </Button>
             )}
             {row.filename === 'pveproxy-ssl.pem' && (
-                <Button refusal={refusal} onClick={() => remove(node, false)}>
+                <Button
+                    refusal={lacks('DELETE /nodes/{node}/certificates/custom', { node })}
+                    onClick={() => remove(node, false)}
+                >
                     {t('remove')}
                 </Button>
             )}
@@ -190,7 +199,12 @@ export default function NodeCertificates({ node }: { node: string }) {
                 <div class="row">
                     {(['order', 'upload', 'issue'] as const).map((name) => (
                         <Button
-                            refusal={lacks(name === 'upload' ? `/nodes/${node}` : '/', 'Sys.Modify')}
+                            refusal={lacks(
+                                name === 'order'
+                                    ? 'PUT /nodes/{node}/config'
+                                    : (plainForms(node)[name].method as Method),
+                                { node },
+                            )}
                             onClick={() => openPanel({ action: name })}
                         >
                             {t(name)}

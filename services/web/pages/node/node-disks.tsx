@@ -74,7 +74,7 @@ function diskActions(node: string): RowAction[] {
             icon: 'info',
             label: t('smart'),
             applies: (row) => !row.parent,
-            refusal: lacks('/', 'Sys.Audit'),
+            refusal: lacks(`GET ${DISKS}/smart`, { node }),
             view: (row) => <Smart node={node} disk={row} />,
         },
         {
@@ -82,7 +82,7 @@ function diskActions(node: string): RowAction[] {
             icon: 'storage',
             label: t('initialize'),
             applies: (row) => !row.parent && !row.used,
-            refusal: lacks('/', 'Sys.Modify'),
+
             form: (row) => ({ method: `POST ${DISKS}/initgpt`, fixed: { node, disk: stablePath(row) } }),
         },
         {
@@ -90,7 +90,7 @@ function diskActions(node: string): RowAction[] {
             icon: 'trash',
             label: t('wipe'),
             applies: (row) => Boolean(row.used),
-            refusal: lacks('/', 'Sys.Modify') ?? lacks('/', 'Permissions.Modify'),
+
             form: (row) => ({
                 method: `PUT ${DISKS}/wipedisk`,
                 fixed: { node, disk: stablePath(row) },
@@ -162,7 +162,7 @@ const VIEWS = { disks: Disks, zfs: Pools, lvmthin: ThinPools, lvm: Groups, direc
 type View = keyof typeof VIEWS;
 
 export default function NodeDisks({ node }: { node: string }) {
-    const names = (lacks('/', 'Sys.Audit') ? ['disks'] : Object.keys(VIEWS)) as View[];
+    const names = (lacks(`GET ${DISKS}/zfs`, { node }) ? ['disks'] : Object.keys(VIEWS)) as View[];
     const current = names.find((name) => name === query.value.get('view')) ?? 'disks';
     const Content = VIEWS[current];
     return (

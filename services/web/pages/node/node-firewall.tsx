@@ -4,6 +4,6 @@ import { nodeScope } from '../firewall/firewall-scope';
 import { ScopeViews, type Part } from '../firewall/firewall-views';
 
 export default function NodeFirewall({ node }: { node: string }) {
-    const log: Part[] = may(`/nodes/${node}`, 'Sys.Syslog') ? ['log'] : [];
+    const log: Part[] = may('GET /nodes/{node}/firewall/log', { node }) ? ['log'] : [];
     return <ScopeViews scope={nodeScope(node)} parts={['status', 'rules', 'options', ...log, 'explain']} />;
 }

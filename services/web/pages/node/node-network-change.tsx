@@ -29,8 +29,6 @@ type UplinkPlan = Result<'GET /nodes/{node}/network-uplink'>;
 /** The change that this page has applied, until the node answers that it has ended. The node may no longer answer here. */
 const sent = signal<{ node: string; diff: string; lastTime?: number } | undefined>(undefined);
 
-const refusalAt = (node: string) => lacks(`/nodes/${node}`, 'Sys.Modify');
-
 const describeReason = ({ reason }: Change) => (reason ? t('reason', { reason }) : '');
 
 export function useChange(node: string): Loading<Change> {
@@ -71,10 +69,17 @@ function Waiting({ node, change }: { node: string; change: Change }) {
                 </>
             }
         >
-            <Button refusal={refusalAt(node)} onClick={rollBack}>
+            <Button
+                refusal={lacks('POST /nodes/{node}/network-change/rollback', { node })}
+                onClick={rollBack}
+            >
                 {t('rollBack')}
             </Button>
-            <Button kind="main" refusal={refusalAt(node)} onClick={keep}>
+            <Button
+                kind="main"
+                refusal={lacks('POST /nodes/{node}/network-change/confirm', { node })}
+                onClick={keep}
+            >
                 {t('keep')}
             </Button>
         </Note>
@@ -103,7 +108,7 @@ function RevertButton({ node }: { node: string }) {
         await runChange(`${t('revert')} · ${node}`, call('DELETE /nodes/{node}/network', { node }));
     };
     return (
-        <Button refusal={refusalAt(node)} onClick={revert}>
+        <Button refusal={lacks('DELETE /nodes/{node}/network', { node })} onClick={revert}>
             {t('revert')}
         </Button>
     );
@@ -123,7 +128,7 @@ export function ChangeBar({
     const offer = {
         label: t('bridgeUplink', { bridge: plan?.bridge ?? '' }),
         run: () => openPanel({ action: 'uplink' }),
-        refusal: refusalAt(node),
+        refusal: lacks('POST /nodes/{node}/network-uplink', { node }),
     };
     return (
         <div class="net-bar stack">
@@ -207,7 +212,11 @@ function Proposal({ node, diff, problem, notes, label, apply, children }: Review
             {diff && <NewAddresses diff={diff} />}
             <p class="muted">{t('safetyNet')}</p>
             <div class="row">
-                <Button kind="main" refusal={refusalAt(node) ?? problem} onClick={run}>
+                <Button
+                    kind="main"
+                    refusal={lacks('PUT /nodes/{node}/network', { node }) ?? problem}
+                    onClick={run}
+                >
                     {network('apply')}
                 </Button>
                 {children}

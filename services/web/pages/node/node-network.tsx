@@ -80,7 +80,6 @@ function Interfaces({ node, all }: { node: string; all: Values[] }) {
             params={{ node }}
             read={() => readInterfaces(node)}
             columns={columnsOf(all) as Column<Row>[]}
-            needs={[`/nodes/${node}`, 'Sys.Modify']}
             add={{ title: t('newInterface'), ...interfaceForm(all) }}
             edit={(row) => ({ ...interfaceForm(all, row as Values), reread: () => reread(row) })}
             remove={() => ({ text: t('deletionWaits'), lost: [] })}
@@ -116,7 +115,7 @@ function AuditedNetwork({ node, all }: { node: string; all?: Values[] }) {
 
 export default function NodeNetwork({ node }: { node: string }) {
     const all = useFresh(node, () => readInterfaces(node)).data;
-    return may(`/nodes/${node}`, 'Sys.Audit') ? (
+    return may('GET /nodes/{node}/network-change', { node }) ? (
         <AuditedNetwork node={node} all={all} />
     ) : (
         <Interfaces node={node} all={all ?? []} />

@@ -17,7 +17,7 @@ function Repositories({
     data: Api['GET /nodes/{node}/apt/repositories']['out'];
 }) {
     const { digest, files = [], errors = [], infos = [] } = data;
-    const refusal = lacks(`/nodes/${node}`, 'Sys.Modify');
+    const refusal = lacks('PUT /nodes/{node}/apt/repositories', { node });
     const missing = (data['standard-repos'] ?? []).filter(({ status }) => !status);
     const add = (handle: string) =>
         void runChange(
@@ -88,7 +88,7 @@ function Repositories({
                                     title: t('actions'),
                                     cell: (row) => (
                                         <Button
-                                            refusal={refusal}
+                                            refusal={lacks('POST /nodes/{node}/apt/repositories', { node })}
                                             onClick={() =>
                                                 toggle(path, repositories.indexOf(row), !row.Enabled)
                                             }

@@ -19,7 +19,8 @@ const STATES = {
 
 function actionsOf(node: string, row: Service): MenuItem[] {
     const { service = '', essential } = row;
-    const refusal = lacks(`/nodes/${node}`, 'Sys.Modify');
+    const refusal = (verb: 'start' | 'stop' | 'restart') =>
+        lacks(`POST /nodes/{node}/services/{service}/${verb}`, { node });
     const run = (verb: 'start' | 'stop' | 'restart') => async () => {
         const title = `${t(verb)} · ${service}`;
         const text = t(service === 'lxcfs' ? 'lxcfsText' : `${verb}Text`);
@@ -27,10 +28,15 @@ function actionsOf(node: string, row: Service): MenuItem[] {
         await runChange(title, call(`POST /nodes/{node}/services/{service}/${verb}`, { node, service }));
     };
     if (row['active-state'] !== 'active')
-        return [{ icon: 'play', label: t('start'), refusal, run: run('start') }];
+        return [{ icon: 'play', label: t('start'), refusal: refusal('start'), run: run('start') }];
     return [
-        { icon: 'restart', label: t('restart'), refusal, run: run('restart') },
-        { icon: 'stop', label: t('stop'), refusal: essential ? t('essential') : refusal, run: run('stop') },
+        { icon: 'restart', label: t('restart'), refusal: refusal('restart'), run: run('restart') },
+        {
+            icon: 'stop',
+            label: t('stop'),
+            refusal: essential ? t('essential') : refusal('stop'),
+            run: run('stop'),
+        },
     ];
 }
 

@@ -88,7 +88,7 @@ function Residents({ node }: { node: string }) {
 export function NodeStatus({ node }: { node: string }) {
     return (
         <>
-            {may(`/nodes/${node}`, 'Sys.Audit') && <AuditedLoad node={node} />}
+            {may('GET /nodes/{node}/status', { node }) && <AuditedLoad node={node} />}
             <Residents node={node} />
         </>
     );

@@ -7,7 +7,7 @@ export default function NodeSummary({ node }: { node: string }) {
     return (
         <div class="page">
             <NodeStatus node={node} />
-            {may(`/nodes/${node}`, 'Sys.Audit') && <History kind="node" of={{ node }} />}
+            {may('GET /nodes/{node}/rrddata', { node }) && <History kind="node" of={{ node }} />}
         </div>
     );
 }

@@ -19,7 +19,7 @@ import { optionTexts, t } from '../../texts/system';
 import { NodeReport } from './node-report';
 
 async function readSettings(node: string) {
-    const seesFiles = may('/', 'Sys.Audit');
+    const seesFiles = may('GET /nodes/{node}/config', { node });
     const [dns, hosts, config] = await Promise.all([
         call('GET /nodes/{node}/dns', { node }),
         seesFiles ? call('GET /nodes/{node}/hosts', { node }) : undefined,
@@ -106,10 +106,10 @@ export default function NodeSystem({ node }: { node: string }) {
         settings.data &&
         clock.data &&
         formsOf(node, clock.data.timezone ?? 'UTC', settings.data)[query.value.get('edit') ?? ''];
-    const refusal = lacks(`/nodes/${node}`, 'Sys.Modify');
+
     const report = (
         <Button
-            refusal={lacks('/', 'VM.Audit') ?? lacks('/', 'Datastore.Audit')}
+            refusal={lacks('GET /nodes/{node}/report', { node })}
             onClick={() => openPanel({ action: 'report' })}
         >
             {t('report')}
@@ -131,7 +131,11 @@ export default function NodeSystem({ node }: { node: string }) {
                             )}
                         </Loaded>
                     </Card>
-                    <Editable title={nodes('clock')} form="time" refusal={refusal}>
+                    <Editable
+                        title={nodes('clock')}
+                        form="time"
+                        refusal={lacks('PUT /nodes/{node}/time', { node })}
+                    >
                         <Loaded from={clock}>
                             {({ time = 0, timezone }) => (
                                 <Facts
@@ -143,7 +147,7 @@ export default function NodeSystem({ node }: { node: string }) {
                             )}
                         </Loaded>
                     </Editable>
-                    <Editable title="DNS" form="dns" refusal={refusal}>
+                    <Editable title="DNS" form="dns" refusal={lacks('PUT /nodes/{node}/dns', { node })}>
                         <Loaded from={settings}>
                             {({ dns }) => (
                                 <Facts
@@ -159,7 +163,11 @@ export default function NodeSystem({ node }: { node: string }) {
                         </Loaded>
                     </Editable>
                     {config && (
-                        <Editable title={t('options')} form="options" refusal={lacks('/', 'Sys.Modify')}>
+                        <Editable
+                            title={t('options')}
+                            form="options"
+                            refusal={lacks('PUT /nodes/{node}/config', { node })}
+                        >
                             <Facts
                                 facts={[
                                     [
@@ -176,7 +184,11 @@ export default function NodeSystem({ node }: { node: string }) {
                     )}
                 </div>
                 {hosts && (
-                    <Editable title="/etc/hosts" form="hosts" refusal={refusal}>
+                    <Editable
+                        title="/etc/hosts"
+                        form="hosts"
+                        refusal={lacks('POST /nodes/{node}/hosts', { node })}
+                    >
                         <pre>{hosts.data}</pre>
                     </Editable>
                 )}

@@ -65,12 +65,19 @@ export default function NodeUpdates({ node }: { node: string }) {
     return (
         <div class="page">
             <div class="row">
-                <Button icon="restart" onClick={refresh}>
+                <Button
+                    icon="restart"
+                    refusal={lacks('POST /nodes/{node}/apt/update', { node })}
+                    onClick={refresh}
+                >
                     {t('refresh')}
                 </Button>
                 <Button
                     kind="main"
-                    refusal={lacks('/', 'Sys.Modify') ?? (count ? undefined : t('noUpdates'))}
+                    refusal={
+                        lacks('POST /nodes/{node}/apt/upgrade', { node }) ??
+                        (count ? undefined : t('noUpdates'))
+                    }
                     onClick={() => install(node, count)}
                 >
                     {t('install')}

@@ -11,7 +11,6 @@ import { Card, Table } from '../../ui/parts';
 import { t } from '../../texts/system';
 
 const STEPS = ['waiting', 'check', 'empty', 'install', 'restart', 'return', 'done'];
-const PRIVILEGES = ['Sys.Modify', 'Sys.PowerMgmt', 'Sys.Console', 'VM.Migrate'];
 
 export function RestartField() {
     return (
@@ -53,11 +52,14 @@ async function begin(node: string): Promise<void> {
 
 export function NodeUpgrade({ node }: { node: string }) {
     const rows =
-        useFresh('upgrade', async () => (may('/', 'Sys.Audit') ? call('GET /cluster/upgrade', {}) : []), 3000)
-            .data ?? [];
+        useFresh(
+            'upgrade',
+            async () => (may('GET /cluster/upgrade') ? call('GET /cluster/upgrade', {}) : []),
+            3000,
+        ).data ?? [];
     const stopped = rows.find(({ error }) => error);
     const isRunning = !stopped && rows.some(({ step }) => step !== 'done');
-    const refusal = PRIVILEGES.map((privilege) => lacks('/', privilege)).find(Boolean);
+    const refusal = lacks(`${isRunning ? 'DELETE' : 'POST'} /cluster/upgrade`);
     const cancel = () => runChange(t('cancelUpgrade'), call('DELETE /cluster/upgrade', {}));
     const action = (
         <Button refusal={refusal} onClick={isRunning ? cancel : () => begin(node)}>

@@ -1,6 +1,6 @@
 // The second row of tabs in the nodes of the datacenter: the cluster, high availability, and the hardware that VMs may use.
-import { may, mayAnywhere } from '../../app/rights';
-import { FoldingTabs } from '../../forms/subtabs';
+import { may, seesNodes } from '../../app/rights';
+import { FoldingTabs, isListed } from '../../forms/subtabs';
 import { t as cluster } from '../../texts/cluster';
 import { t as mappings } from '../../texts/mappings';
 import { t } from '../../texts/nodes';
@@ -36,12 +36,16 @@ export function NodesTabs({ current }: { current: string }) {
         href: `/mappings/${kind}`,
         title: mappings(kind),
         apart: kind === 'pci',
+        needs:
+            kind === 'cpu'
+                ? ('GET /cluster/qemu/custom-cpu-models/{cputype}' as const)
+                : (`GET /cluster/mapping/${kind}/{id}` as const),
     }));
     const links = [
-        ...(may('/', 'Sys.Audit') ? own : mayAnywhere('Sys.') ? own.slice(0, 1) : []),
-        ...(mayAnywhere('Sys.Audit') ? ha : []),
-        ...(mayAnywhere('Mapping.') ? mapped : []),
+        ...(may('GET /cluster/status') ? own : seesNodes() ? own.slice(0, 1) : []),
+        ...(may('GET /cluster/ha/status/current') ? ha : []),
+        ...mapped,
     ];
-    if (links.length < 2) return null;
+    if (links.filter(isListed).length < 2) return null;
     return <FoldingTabs label={t('cluster')} links={links} probes={PROBES} current={current} />;
 }

@@ -82,7 +82,7 @@ function Members() {
 }
 
 export default function Nodes({ params }: PlaceProps) {
-    if (!may('/', 'Sys.Audit')) {
+    if (!may('GET /cluster/status')) {
         return (
             <>
                 <NodesTabs current="/nodes/members" />

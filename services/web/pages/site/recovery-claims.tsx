@@ -1,13 +1,13 @@
 // The guests that plans have brought here, with the state of their old guests.
 import { call, request } from '../../app/api';
 import type { Result } from '../../app/methods';
+import { lacks } from '../../app/rights';
 import { runChange, useFresh } from '../../forms/data';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/recovery';
 import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Card, Table, type Column } from '../../ui/parts';
-import { planRefusal } from './recovery-verbs';
 
 type Claim = Result<'GET /cluster/sites/claims'>[number];
 
@@ -46,7 +46,10 @@ export function Claims() {
             title: t('plan'),
             cell: (row) =>
                 row.plan ?? (
-                    <Button refusal={planRefusal()} onClick={() => release(row)}>
+                    <Button
+                        refusal={lacks('DELETE /cluster/sites/claims/{vmid}')}
+                        onClick={() => release(row)}
+                    >
                         {t('release')}
                     </Button>
                 ),

@@ -2,6 +2,7 @@
 import { call, request } from '../../app/api';
 import { say } from '../../app/messages';
 import type { Result } from '../../app/methods';
+import { lacks } from '../../app/rights';
 import { go, query } from '../../app/router';
 import { describeAbsence } from '../../app/site-reader';
 import { tasks } from '../../app/tasks';
@@ -18,7 +19,7 @@ import { formatDuration, formatTime } from '../../words/format';
 import type { PlaceProps } from '../places';
 import { ReportCard } from './recovery-report';
 import { describePlace, State } from './recovery-state';
-import { planRefusal, runVerb, VERB_ICONS, verbRefusal } from './recovery-verbs';
+import { runVerb, VERB_ICONS, verbRefusal } from './recovery-verbs';
 
 type Run = Result<'GET /cluster/recovery/{plan}/runs'>[number];
 
@@ -61,7 +62,7 @@ function Alerts({ row }: { row: Plan }) {
     if (!absence && !unfenced && !problem && !error && !verb && !difference && !left) return null;
     const accept = {
         label: t('accept'),
-        refusal: planRefusal(),
+        refusal: lacks('DELETE /cluster/recovery/{plan}'),
         run: () =>
             runChange(
                 `${t('accept')} · ${row.plan}`,
@@ -93,7 +94,11 @@ function Alerts({ row }: { row: Plan }) {
 function Settings({ row }: { row: Plan }) {
     const age = row['data-age'];
     const edit = (
-        <Button icon="edit" refusal={planRefusal()} onClick={() => go(`/recovery/${row.plan}/edit`)}>
+        <Button
+            icon="edit"
+            refusal={lacks('PUT /cluster/recovery/{plan}')}
+            onClick={() => go(`/recovery/${row.plan}/edit`)}
+        >
             {common('edit')}
         </Button>
     );

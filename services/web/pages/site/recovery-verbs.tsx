@@ -21,16 +21,14 @@ export const VERB_ICONS: Record<Verb, IconName> = {
     return: 'undo',
 };
 
-export function planRefusal(): string | undefined {
-    return lacks('/', 'Sys.Modify') ?? lacks('/sites', 'Permissions.Modify');
-}
-
 export function verbRefusal(plan: Plan, verb: Verb): string | undefined {
     const needsSite = verb === 'move' || verb === 'return';
     const obstacle =
         obstacleOf(plan, verb) ??
         (needsSite && findSite(plan.site)?.status === 'away' ? 'needsSite' : undefined);
-    return planRefusal() ?? (obstacle && t(obstacle, { site: plan.site ?? '' }));
+    return (
+        lacks(`POST /cluster/recovery/{plan}/${verb}`) ?? (obstacle && t(obstacle, { site: plan.site ?? '' }))
+    );
 }
 
 const send = ({ plan }: Plan, verb: Verb, params: Params) =>

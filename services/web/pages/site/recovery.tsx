@@ -1,6 +1,7 @@
 // The list of recovery plans.
 import { request } from '../../app/api';
 import { say } from '../../app/messages';
+import { lacks } from '../../app/rights';
 import { go } from '../../app/router';
 import { VERBS, type Plan } from '../../core/recovery';
 import type { Row } from '../../forms/data';
@@ -15,7 +16,7 @@ import { formatAge, formatDuration } from '../../words/format';
 import { BackupTabs } from '../backup/backup-tabs';
 import { Claims } from './recovery-claims';
 import { describePlace, State } from './recovery-state';
-import { planRefusal, runVerb, VERB_ICONS, verbRefusal } from './recovery-verbs';
+import { runVerb, VERB_ICONS, verbRefusal } from './recovery-verbs';
 
 function showStatus({ status, problem, difference, left, unfenced, site = '' }: Plan) {
     const change = left ? t('left', { ids: left }) : difference;
@@ -56,7 +57,13 @@ function columns(): Column<Row>[] {
 function actions(): RowAction[] {
     const edit = ({ plan }: Row) => go(`/recovery/${plan}/edit`);
     return [
-        { name: 'edit', icon: 'edit', label: common('edit'), refusal: planRefusal(), run: edit },
+        {
+            name: 'edit',
+            icon: 'edit',
+            label: common('edit'),
+            refusal: lacks('PUT /cluster/recovery/{plan}'),
+            run: edit,
+        },
         ...VERBS.map((verb) => ({
             name: verb,
             icon: VERB_ICONS[verb],
@@ -88,7 +95,7 @@ export default function Recovery() {
                 api="/cluster/recovery"
                 id="plan"
                 columns={columns()}
-                refusal={planRefusal}
+
                 empty={t('empty')}
                 link={({ plan }) => `/recovery/${plan}`}
                 add={false}
@@ -96,7 +103,12 @@ export default function Recovery() {
                 actions={actions()}
                 remove={(row) => removal(row as Plan)}
             >
-                <Button kind="main" icon="plus" refusal={planRefusal()} onClick={() => go('/create/plan')}>
+                <Button
+                    kind="main"
+                    icon="plus"
+                    refusal={lacks('POST /cluster/recovery')}
+                    onClick={() => go('/create/plan')}
+                >
                     {common('add')}
                 </Button>
             </Section>

@@ -119,7 +119,6 @@ export default function Sites() {
                 api="/sites"
                 id="site"
                 columns={[...columns(), 'comment']}
-                needs={['/sites', 'Permissions.Modify']}
                 empty={t('empty')}
                 link={({ site }) => atSite(String(site), '/')}
                 add={addForm()}
@@ -134,7 +133,7 @@ export default function Sites() {
                 )}
                 <Button
                     icon="globe"
-                    refusal={lacks('/sites', 'Permissions.Modify')}
+                    refusal={lacks('POST /cluster/sites/invitation')}
                     onClick={() => openPanel({ action: 'invite' })}
                 >
                     {t('invite')}

@@ -1,6 +1,6 @@
 // What the views of a node's disks share: the choice of free disks, and the forms that create and remove.
 import { request } from '../../app/api';
-import { lacks } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import { splitList, toText } from '../../core/schema';
 import { useFresh, type Row } from '../../forms/data';
 import { Hint, type InputProps } from '../../forms/input';
@@ -86,7 +86,7 @@ export function diskInputs(node: string): Pick<FormSpec, 'controls' | 'labels'> 
 }
 
 export function creation(node: string): Partial<FormSpec> {
-    const mayAdd = !lacks('/storage', 'Datastore.Allocate');
+    const mayAdd = may('POST /storage');
     return { ...diskInputs(node), wait: true, initial: mayAdd ? { add_storage: '1' } : {} };
 }
 
@@ -96,11 +96,11 @@ export function removal(node: string, kind: string, address: (row: Row) => { nam
         name: 'remove',
         icon: 'trash',
         label: t('remove'),
-        refusal: lacks('/', 'Sys.Modify'),
+
         form: (row) => ({
             method: `DELETE ${DISKS}/${kind}/{name}`,
             fixed: { node, ...address(row) },
-            initial: lacks('/storage', 'Datastore.Allocate') ? undefined : { 'cleanup-config': '1' },
+            initial: lacks('DELETE /storage/{storage}') ? undefined : { 'cleanup-config': '1' },
             labels: { 'cleanup-config': t('removeStorage'), 'cleanup-disks': t('wipeDisks') },
             destroys: true,
             wait: true,

@@ -18,7 +18,6 @@ export function kindOf(
         api: `${DISKS}/${kind}`,
         id: 'name',
         params: { node },
-        needs: ['/', 'Sys.Modify'],
         first: ['name', 'device', 'filesystem', 'add_storage'],
         empty: t(`${kind}Empty`),
         add: creation(node),

@@ -48,7 +48,7 @@ function Disk({ pool, member }: { pool: string; member: Member }) {
             </div>
             <div class={tone}>{[t.known(state), msg].filter(Boolean).join(' · ')}</div>
             {errorsOf(member) > 0 && <div class="warn">{t('errors', { read, write, cksum })}</div>}
-            <Button refusal={lacks('/', 'Sys.Modify')} onClick={open('replace')}>
+            <Button refusal={lacks(`POST ${POOL}/replace`)} onClick={open('replace')}>
                 {t('replace')}
             </Button>
         </li>
@@ -218,6 +218,7 @@ function poolActions(node: string): RowAction[] {
             name: 'attach',
             icon: 'plug',
             label: t('attach'),
+            refusal: lacks(`POST ${POOL}/attach`, { node }),
             run: (row) => openPanel({ action: 'grow', for: toText(row.name) }),
         },
         {
@@ -233,10 +234,7 @@ function poolActions(node: string): RowAction[] {
             }),
         },
     ];
-    return [
-        ...actions.map((action) => ({ ...action, refusal: lacks('/', 'Sys.Modify') })),
-        removal(node, 'zfs', byName),
-    ];
+    return [...actions, removal(node, 'zfs', byName)];
 }
 
 const disksOf = (member: Member): string[] =>
@@ -269,7 +267,10 @@ export function Pools({ node }: { node: string }) {
             actions={poolActions(node)}
             panel={panelOf(node)}
         >
-            <Button refusal={lacks('/', 'Sys.Modify')} onClick={() => openPanel({ action: 'arc' })}>
+            <Button
+                refusal={lacks(`PUT ${DISKS}/zfs-arc`, { node })}
+                onClick={() => openPanel({ action: 'arc' })}
+            >
                 {t('arc')}
             </Button>
         </Section>

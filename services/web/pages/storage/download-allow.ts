@@ -8,7 +8,7 @@ import { t } from '../../texts/gallery';
 
 /** Returns undefined if nothing is refused, or if the user could not allow it. Never throws. */
 export async function findRefused(node: string, url: string): Promise<string | undefined> {
-    if (!may('/', 'Sys.Modify')) return undefined;
+    if (!may('PUT /cluster/options')) return undefined;
     const params = { node, url: url.replace(/\/\/[^/]*@/, '//') };
     const check = await call('GET /nodes/{node}/query-url-refusal', params).catch(() => undefined);
     return check?.['refused-address'];
@@ -20,6 +20,7 @@ export async function findRefusedSource(
     image: string,
     isTemplate: boolean,
 ): Promise<string | undefined> {
+    if (!may('PUT /cluster/options')) return undefined;
     const sources = await call('GET /cluster/image-sources', {}).catch(() => []);
     const urls = sources.flatMap(({ id, type, url = '', disable }) =>
         !disable && (isTemplate ? type === 'templates' : id === image) ? url : [],

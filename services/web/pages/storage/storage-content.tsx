@@ -32,6 +32,7 @@ function Transfer({ target }: { target: UploadTarget }) {
 }
 
 function ImportLink({ node, host }: { node: string; host: string }) {
+    if (!may('POST /nodes/{node}/qemu', { node })) return null;
     return (
         <a class="btn" href={`/create/import?${new URLSearchParams({ node, host })}`}>
             {imports('title')}
@@ -49,8 +50,8 @@ export function StorageContent(target: UploadTarget) {
         );
     }
     const uploads = UPLOADED.includes(content);
-    const refusal = lacks(`/storage/${storage}`, 'Datastore.AllocateTemplate');
-    const offline = lacks(`/nodes/${node}`, 'Sys.AccessNetwork');
+    const refusalOf = (way: 'upload' | 'download-url' | 'oci-registry-pull') =>
+        lacks(`POST /nodes/{node}/storage/{storage}/${way}`, { node, storage });
     const owner = {
         title: t('guest'),
         cell: (row: Row) => !!row.vmid && <a href={`/guest/${row.vmid}`}>{toText(row.vmid)}</a>,
@@ -86,15 +87,15 @@ export function StorageContent(target: UploadTarget) {
         >
             {content === 'import' && <ImportLink node={node} host="-" />}
             {content === 'vztmpl' && (
-                <Button refusal={refusal ?? offline} onClick={() => openPanel({ action: 'pull' })}>
+                <Button
+                    refusal={refusalOf('oci-registry-pull')}
+                    onClick={() => openPanel({ action: 'pull' })}
+                >
                     {gallery('pull')}
                 </Button>
             )}
             {uploads && (
-                <Button
-                    refusal={refusal ?? (may('/', 'Sys.Modify') ? undefined : offline)}
-                    onClick={() => openPanel({ action: 'download' })}
-                >
+                <Button refusal={refusalOf('download-url')} onClick={() => openPanel({ action: 'download' })}>
                     {t('download')}
                 </Button>
             )}
@@ -102,7 +103,7 @@ export function StorageContent(target: UploadTarget) {
                 <Button
                     kind="main"
                     icon="upload"
-                    refusal={refusal}
+                    refusal={refusalOf('upload')}
                     onClick={() => openPanel({ action: 'upload' })}
                 >
                     {t('upload')}

@@ -53,14 +53,15 @@ function Summary({ storage, copies }: { storage: Resource; copies: Resource[] })
         },
         { title: t('usage'), cell: usage },
     ];
-    const edit = may('/storage', 'Datastore.Allocate') && (
+    const edit = may('PUT /storage/{storage}', { storage: storage.name }) && (
         <a href={`/storage?edit=${encodeURIComponent(storage.name)}`}>{common('edit')}</a>
     );
     const content = splitList(storage.content ?? '').map(forms.known);
     const where = { node: storage.node, storage: storage.name };
     const { data: status } = useCall('GET /nodes/{node}/storage/{storage}/status', where, 10000);
     const seesAllDisks =
-        /images|rootdir/.test(storage.content ?? '') && may(`/storage/${storage.name}`, 'Datastore.Allocate');
+        /images|rootdir/.test(storage.content ?? '') &&
+        may('GET /storage/{storage}', { storage: storage.name });
     const can = (flag: unknown) => (status?.active ? common(flag ? 'yes' : 'no') : '');
     return (
         <div class="page">

@@ -1,7 +1,7 @@
 // The storages of the cluster, with their use and health.
 import { call } from '../../app/api';
 import { figuresOf, resourcesOf } from '../../app/resources';
-import { mayAnywhere } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import { hasPlace } from '../../app/sites';
 import { isOn, splitList, toText } from '../../core/schema';
 import { healthOf } from '../../core/storage-health';
@@ -133,7 +133,6 @@ export default function Storages() {
                 { title: t('where'), cell: showLocation, minor: true },
             ]}
             link={(row) => `/storage/${encodeURIComponent(toText(row.storage))}`}
-            needs={['/storage', 'Datastore.Allocate']}
             empty={sections('noStorages')}
             chooser={!type && <TypeCards groups={groups} />}
             addIntro={type && <ChosenType type={type} />}
@@ -144,6 +143,7 @@ export default function Storages() {
                     name: 'key',
                     icon: 'lock',
                     label: backups('key'),
+                    refusal: ({ storage }) => lacks('GET /storage/{storage}/keys', { storage }),
                     // A storage without a key may still hold encrypted backups.
                     applies: (row) => storageType(row.type).keys.includes('encryption-key'),
                     view: (row) => <StorageKeys storage={toText(row.storage)} />,
@@ -151,7 +151,7 @@ export default function Storages() {
             ]}
             remove={() => ({ previewed: true, force: sections('forceStorage') })}
         >
-            {mayAnywhere('Sys.Audit') && hasPlace('/ceph') && (
+            {may('GET /cluster/ceph/overview') && hasPlace('/ceph') && (
                 <a class="btn" href="/ceph">
                     <Icon name="storage" />
                     Ceph

@@ -1,0 +1,102 @@
+// Tests of the permissions that controls take from the contract.
+import { deepStrictEqual as equal } from 'node:assert';
+import { test } from 'node:test';
+import { expandPattern, HANDLER_RULES } from '../core/handler-rules';
+import { contractRules, findLack } from '../core/permission';
+import type { Params } from '../core/request';
+import { EVERY, type Permissions, type Rule } from '../core/rights';
+
+const held = (...names: string[]) => Object.fromEntries(names.map((name) => [name, 1]));
+const OWNER = held(
+    'VM.Allocate',
+    'VM.Audit',
+    'VM.Clone',
+    'VM.Config.Options',
+    'VM.Config.CDROM',
+    'VM.Backup',
+);
+const TENANT: Permissions = {
+    '/pool/shop': OWNER,
+    '/vms/100': OWNER,
+    '/storage/fast': held('Datastore.AllocateSpace'),
+    '/sdn/zones/lab/web': held('SDN.Audit'),
+};
+const VM = '/nodes/{node}/qemu/{vmid}';
+
+/** Returns what the tenant lacks, or '' if the call is allowed. */
+function lack(method: string, params: Params = {}, permissions = TENANT): string {
+    equal(contractRules.has(method), true);
+    const found = findLack(method, params, { user: 'ann@pve', permissions });
+    return found ? `${found.privileges.join('|')} ${found.path}` : '';
+}
+
+test('a rule fills its path from the parameters', () => {
+    equal(
+        [100, 101].map((vmid) => lack(`POST ${VM}/template`, { vmid })),
+        ['', 'VM.Allocate /vms/101'],
+    );
+    equal(lack('POST /cluster/config', {}, { '/': held('Sys.Modify') }), 'Permissions.Modify /');
+});
+
+test('a rule with "when" applies only to its parameters, also numbered and deleted ones', () => {
+    const changes: Params[] = [{ tags: 'a' }, { net3: 'virtio' }, { delete: 'tags,cores' }, { cores: '' }];
+    equal(
+        changes.map((params) => lack(`PUT ${VM}/config`, { vmid: 100, ...params })),
+        ['', 'VM.Config.Network /vms/100', 'VM.Config.CPU /vms/100', ''],
+    );
+});
+
+test('a clone needs the pool once its id is chosen', () => {
+    const clones: Params[] = [
+        {},
+        { newid: 101 },
+        { newid: 101, pool: 'shop' },
+        { newid: 101, pool: 'other' },
+    ];
+    equal(
+        clones.map((params) => lack(`POST ${VM}/clone`, { vmid: 100, ...params })),
+        ['', 'VM.Allocate /vms/101', '', 'VM.Allocate /pool/other'],
+    );
+});
+
+test('for a missing parameter, some value is enough', () => {
+    const method = 'POST /nodes/{node}/storage/{storage}/content';
+    equal([lack(method), lack(method, { storage: EVERY })], ['', 'Datastore.AllocateSpace /storage']);
+    equal([lack('GET /cluster/sdn/zones'), lack('GET /cluster/sdn/vnets/{vnet}')], ['', '']);
+    equal(lack('GET /cluster/sdn/controllers'), 'SDN.Audit|SDN.Allocate /sdn/controllers');
+    equal(lack('POST /nodes/{node}/vzdump', {}, { '/pool/empty': OWNER }), '');
+});
+
+test('users manage their own tokens, and no others', () => {
+    const method = 'POST /access/users/{userid}/token/{tokenid}';
+    equal(
+        ['ann@pve', 'bob@pve'].map((userid) => lack(method, { userid })),
+        ['', 'User.Modify /access/groups'],
+    );
+});
+
+test('the rules of handlers add to the contract', () => {
+    const change = (params: Params) => lack('PUT /nodes/{node}/lxc/{vmid}/config', { vmid: 100, ...params });
+    equal(change({ features: 'nesting=1,keyctl=1' }), 'Sys.Modify /');
+    equal(change({ features: 'nesting=1,keyctl=1', before: { features: 'keyctl=1' } }), '');
+    equal(
+        ['none,media=cdrom', 'fast:8'].map((ide2) => lack(`PUT ${VM}/config`, { vmid: 100, ide2 })),
+        ['', 'VM.Config.Disk /vms/100'],
+    );
+    equal(
+        ['VM.Audit', 'VM.Audit,Sys.Modify'].map((privs) =>
+            lack('PUT /access/acl', { path: '/vms/100', privs }),
+        ),
+        ['', 'Sys.Modify /vms/100'],
+    );
+    equal(lack('POST /nodes/{node}/launch/qemu', { download: 1 }), 'Datastore.AllocateTemplate /storage');
+});
+
+test('each rule of a handler belongs to methods whose permission has "code"', () => {
+    const hasCode = (rule: Rule): boolean =>
+        rule.code ?? [...(rule.or ?? []), ...(rule.and ?? [])].some(hasCode);
+    for (const [pattern] of HANDLER_RULES) {
+        const found = [...contractRules].filter(([method]) => expandPattern(pattern).test(method));
+        equal([pattern, found.length > 0, found.filter(([, rule]) => !hasCode(rule))], [pattern, true, []]);
+    }
+});
