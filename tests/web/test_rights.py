@@ -116,6 +116,7 @@ class Rights(unittest.TestCase):
             ways.remove((address, controls))
             result = self.press(address, controls)
             way = " > ".join([address, *(control["name"] for control in controls)])
+            self.assertEqual(self.page.user(), user, f"{way} has ended the session")
             went += [way] if result["pressed"] else []
             for text in result["refused"]:
                 refused.append(f"{way}: {text}")

@@ -7,7 +7,10 @@ export function allows(permissions: Permissions, path: string, privilege: string
     if (permissions[path]) return privilege in permissions[path];
     for (let above = path; above !== '/';) {
         above = above.slice(0, above.lastIndexOf('/')) || '/';
-        if (permissions[above]) return Boolean(permissions[above][privilege]);
+        if (!permissions[above]) continue;
+        // The sites inherit only the role Administrator, which is the one built-in role with this privilege.
+        const isCut = above === '/' && path.startsWith('/sites') && !permissions[above]['Permissions.Modify'];
+        return !isCut && Boolean(permissions[above][privilege]);
     }
     return false;
 }

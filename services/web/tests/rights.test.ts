@@ -67,6 +67,14 @@ test('for a missing parameter, some value is enough', () => {
     equal(lack('POST /nodes/{node}/vzdump', {}, { '/pool/empty': OWNER }), '');
 });
 
+test('an auditor of the cluster is none of the sites', () => {
+    const roles = [held('Sys.Audit'), held('Sys.Audit', 'Permissions.Modify')];
+    equal(
+        roles.map((role) => lack('GET /sites/{site}', {}, { '/': role })),
+        ['Sys.Audit /sites', ''],
+    );
+});
+
 test('users manage their own tokens, and no others', () => {
     const method = 'POST /access/users/{userid}/token/{tokenid}';
     equal(
