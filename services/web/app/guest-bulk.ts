@@ -7,7 +7,7 @@ import { outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { bulkRanToEnd, bulkStoppedGuest } from '../core/wording';
 import { request, requestAnswer } from './api';
 import { refusalFor } from './guest-actions';
-import { beginRun, endRun, type Run } from './guest-calls';
+import { beginRun, describeReplacement, endRun, type Run } from './guest-calls';
 import { currentSite, isLocal } from './site';
 import { followTask, waitForExit } from './tasks';
 
@@ -72,7 +72,8 @@ export async function runOnServer(action: BulkAction, guests: Guest[]): Promise<
     const method = `POST /cluster/bulk-action/guest/${action.verb}` as const;
     const allowed: Guest[] = [];
     for (const item of guests) {
-        const error = refusalFor(item, method); // one such guest would fail the whole request
+        // One refused guest would fail the whole request.
+        const error = describeReplacement(item) ?? refusalFor(item, method);
         if (error) run.failures.push({ item, error });
         else allowed.push(item);
     }

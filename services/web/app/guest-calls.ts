@@ -1,7 +1,7 @@
 // Runs an action for one guest or many, and reports the result.
 import { runEach, type Failed } from '../core/bulk';
 import type { Params } from '../core/request';
-import type { Guest } from '../core/resource';
+import { isReplaced, type Guest } from '../core/resource';
 import { parseUpid, placeOfTask } from '../core/task';
 import { notify, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/guest-actions';
@@ -27,9 +27,29 @@ export function markIdle(guests: Guest[], label: string): void {
     busyGuests.value = next;
 }
 
-/** Calls a method below a guest: requestGuest(guest, 'POST', '/status/start'). */
-export function requestGuest<T = unknown>(guest: Guest, verb: string, below: string, params: Params = {}) {
+/** Returns the guest that has the id now, of either type. */
+function holderOf({ id, site }: Guest): Guest | undefined {
+    const [vm, container] = ['qemu/', 'lxc/'].map((type) =>
+        (site ? others : store).peek(id.replace(/\w+\//, type)),
+    );
+    return (vm ?? container) as Guest | undefined;
+}
+
+/** Says why a question, a notice or a selection no longer fits the guest with this id. */
+export function describeReplacement(guest: Guest): string | undefined {
+    return isReplaced(guest, holderOf(guest)) ? t('replaced', { vmid: guest.vmid }) : undefined;
+}
+
+/** Calls a method below a guest: requestGuest(guest, 'POST', '/status/start'). It refuses another guest with the id. */
+export async function requestGuest<T = unknown>(
+    guest: Guest,
+    verb: string,
+    below: string,
+    params: Params = {},
+) {
     const { site, node, type, vmid } = guest;
+    const replacement = describeReplacement(guest);
+    if (replacement) throw new Error(replacement);
     return request<T>(`${verb} /nodes/{node}/${type}/{vmid}${below}`, { node, vmid, ...params }, { site });
 }
 
@@ -90,12 +110,13 @@ export async function endRun(
     if (skipped.length)
         notify(t('cancelled', { label, guests: nameGuests(skipped) }), { link, retry: () => again(skipped) });
     if (failures.length) {
+        const retryable = failures.map(({ item }) => item).filter((guest) => !describeReplacement(guest));
         notify(t('failed', { label, count: failures.length, total: guests.length }), {
             failed: true,
             subject: `${label} · ${nameGuests(failures.map(({ item }) => item))}`,
             link,
             details: failures.map(({ item, error }) => `${nameGuests([item])}: ${describeError(error)}`),
-            retry: () => again(failures.map(({ item }) => item)),
+            retry: retryable.length > 0 ? () => again(retryable) : undefined,
         });
     }
     return done;
@@ -121,8 +142,10 @@ export async function runForGuests(
     run.failures = await runEach(guests, CALLS_AT_ONCE, async (guest) => {
         if (cancelled) return run.skipped.push(guest);
         try {
-            const latest = (guest.site ? others : store).peek(guest.id); // it may have moved
-            const answer = await call((latest as Guest | undefined) ?? guest);
+            const replacement = describeReplacement(guest);
+            if (replacement) throw new Error(replacement);
+            const answer = await call(holderOf(guest) ?? guest); // it may have moved
+
             if (total === 1 && parseUpid(answer)) run.link = placeOfTask(answer as string, guest.site);
             if (await waitForTask(answer, guest.site)) run.warned = true;
         } finally {

@@ -19,6 +19,8 @@ export interface Resource {
     /** The name that the API calls so: for a guest, its host name. */
     plainName?: string;
     'display-name'?: string;
+    /** Of a guest. No other guest with its id has it. */
+    identity?: string;
     node: string;
     status: string;
     vmid: number;
@@ -86,6 +88,16 @@ export function completeRow(row: ResourceRow): Resource {
 function defaultName(resource: Resource): string {
     if (isGuest(resource)) return `${resource.type === 'qemu' ? 'VM' : 'CT'} ${resource.vmid}`;
     return resource.storage || resource.node || resource.pool || resource.id;
+}
+
+/** Names a resource in a selection or a draft. A later guest with the same id has another key. */
+export function identityKey({ id, identity = '' }: Resource): string {
+    return `${id} ${identity}`;
+}
+
+/** Tells whether another guest has taken the id since `seen` was read. Proxmox VE reports no identities. */
+export function isReplaced(seen: Resource, now: Resource | undefined): boolean {
+    return Boolean(seen.identity && now?.identity) && seen.identity !== now!.identity;
 }
 
 export function isGuest(resource: Resource): resource is Guest {

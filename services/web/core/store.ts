@@ -6,6 +6,7 @@ import { completeRow, isGuest, type Resource, type ResourceRow } from './resourc
 const LABELS = [
     'name',
     'plainName',
+    'identity',
     'display-name',
     'node',
     'status',

@@ -74,6 +74,16 @@ export function markOverruled(tasks: Task[]): Task[] {
     return tasks.map((task) => (isOverruled(task) ? { ...task, status: OVERRULED } : task));
 }
 
+/** Takes the tasks with one id, newest first, and leaves out those of the deleted guests that had the id before. */
+export function tasksOfPresentGuest(tasks: Task[]): Task[] {
+    const hasEnded = ({ status }: Task) => ['ok', 'warning'].includes(outcomeOf(status));
+    const cameBack = (at: number) => tasks.slice(0, at).findLast(hasEnded)?.type === 'binrestore';
+    const end = tasks.findIndex(
+        (task, at) => /^(qm|vz)destroy$/.test(task.type) && hasEnded(task) && !cameBack(at),
+    );
+    return end < 0 ? tasks : tasks.slice(0, end);
+}
+
 export function placeOfTask(upid: string, site?: string): string {
     return atSite(site, `/task/${encodeURIComponent(upid)}`);
 }

@@ -1,5 +1,6 @@
 // Keeps what was typed into a form until it is sent or cancelled, or the tab closes. Secrets are never stored.
 import { useEffect, useState } from 'preact/hooks';
+import { findGuest } from '../app/resources';
 import { path, query } from '../app/router';
 import { withSite } from '../app/site';
 import { withoutSecrets } from '../core/form-request';
@@ -39,7 +40,8 @@ function write(key: string, values: Values): void {
 /** A question to the server, or a form that destroys something, starts afresh on each visit. */
 export function useDraft({ method, fixed, only, destroys }: FormSpec, fields: Fields): Draft {
     const [place] = useState(() => [path.peek(), ...PARTS_OF_ADDRESS.map((name) => query.peek().get(name))]);
-    const key = `draft:${withSite(JSON.stringify([place, method, fixed, only]))}`;
+    const [identity] = useState(() => fixed?.vmid && findGuest(fixed.vmid)?.identity);
+    const key = `draft:${withSite(JSON.stringify([place, method, fixed, only, identity]))}`;
     const [edits, setEdits] = useState(() => read(key));
     const [restored, setRestored] = useState(Object.keys(edits));
     const discard = () => sessionStorage.removeItem(key);

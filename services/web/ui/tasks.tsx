@@ -19,7 +19,7 @@ export function describeTask({ site, type, id, formerName }: Task): string {
     const guest =
         id && (site ? (others.get(`${site}:qemu/${id}`) ?? others.get(`${site}:lxc/${id}`)) : findGuest(id));
     const object = [site, id].filter(Boolean).join('/');
-    const title = guest ? guest.name : formerName;
+    const title = formerName ?? (guest && guest.name);
     return object ? `${name} · ${title ? `${title} (${object})` : object}` : name;
 }
 

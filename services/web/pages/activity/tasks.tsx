@@ -25,7 +25,9 @@ export function OnlyFailed() {
 /** A user who may not read the bin sees only the ids of deleted guests. */
 function useNamedTasks(): Task[] {
     const { data = [] } = useFresh('bin', async () => (hasPlace('/bin') ? call('GET /cluster/bin', {}) : []));
-    const guests = data.filter(({ type }) => type !== 'volume').sort((a, b) => (a.time ?? 0) - (b.time ?? 0));
+    const guests = data
+        .filter(({ type, snapshot }) => type !== 'volume' && !snapshot)
+        .sort((a, b) => (a.time ?? 0) - (b.time ?? 0));
     return allTasks.value.map((task) => {
         const entry = guests.find(({ vmid, time = 0 }) => String(vmid) === task.id && time >= task.starttime);
         return entry && !task.site ? { ...task, formerName: entry.name } : task;

@@ -1,6 +1,7 @@
 // The strip above a new guest: the progress of its creation, and then the way to log in.
 import { signal } from '@preact/signals';
 import { refresh } from '../../app/live';
+import { findGuest } from '../../app/resources';
 import { go, path } from '../../app/router';
 import { notifyDone, tasks, waitForTask } from '../../app/tasks';
 import { useCall } from '../../app/use-api';
@@ -22,6 +23,8 @@ interface Login {
     password?: string;
     usesSsh: boolean;
     hasAddress: boolean;
+    /** Of the guest, once it exists. */
+    identity?: string;
 }
 
 /** By the id of the guest. */
@@ -39,6 +42,7 @@ export async function followLaunch(answer: unknown, login: Login): Promise<void>
     try {
         const warned = await waitForTask(answer);
         await refresh();
+        if (logins.peek()[vmid]) setLogin(vmid, { ...login, identity: findGuest(vmid)?.identity });
         if (warned) notifyDone(t('launch'), { link: placeOfTask(upid), warned });
         if (isWatched()) go(`/guest/${vmid}/console`, { replace: true });
     } catch (error) {
@@ -109,5 +113,6 @@ export function GuestLaunch({ guest }: { guest: Guest }) {
             /^(qm|vz)create$/.test(type) && id === String(guest.vmid) && outcomeOf(status) === 'running',
     );
     if (task) return <Progress guest={guest} task={task} />;
-    return login ? <WayIn guest={guest} login={login} /> : null;
+    const isOwn = login && (login.identity ?? guest.identity) === guest.identity;
+    return isOwn ? <WayIn guest={guest} login={login} /> : null;
 }

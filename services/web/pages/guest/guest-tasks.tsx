@@ -1,7 +1,7 @@
 // The tasks of a guest.
 import { isLimitedAt } from '../../app/sites';
 import { tasks } from '../../app/tasks';
-import { mergeTasks, placeOfTask, type Task } from '../../core/task';
+import { mergeTasks, placeOfTask, tasksOfPresentGuest, type Task } from '../../core/task';
 import { useFreshApi } from '../../forms/data';
 import { SubtabLinks } from '../../forms/subtabs';
 import { Card, Loaded, Table, type Column } from '../../ui/parts';
@@ -31,7 +31,7 @@ export function GuestTaskList({ guest: { node, vmid }, limit }: GuestProps & { l
                 <Table
                     label={t('tasks')}
                     columns={columns}
-                    rows={mergeTasks(rows, recent, limit)}
+                    rows={tasksOfPresentGuest(mergeTasks(rows, recent, limit))}
                     empty={t('noTasks')}
                 />
             )}

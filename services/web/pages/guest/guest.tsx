@@ -7,7 +7,7 @@ import { query } from '../../app/router';
 import { currentSite } from '../../app/site';
 import { findSite } from '../../app/sites';
 import { tasks } from '../../app/tasks';
-import { stateOf } from '../../core/resource';
+import { identityKey, stateOf } from '../../core/resource';
 import { isShutdown, outcomeOf } from '../../core/task';
 import { Split } from '../../forms/panel';
 import { Button } from '../../ui/button';
@@ -111,8 +111,12 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
             <Tabs label={guest.name} tabs={tabs} />
             {guest.lock === 'import' && <ImportedNote kind="guest" />}
             <GuestLaunch guest={guest} />
-            <Split panel={Panel && <Panel key={guest.id} guest={guest} />}>
-                {View ? <View key={guest.id} guest={guest} /> : <Empty title={common('notFound')} />}
+            <Split panel={Panel && <Panel key={identityKey(guest)} guest={guest} />}>
+                {View ? (
+                    <View key={identityKey(guest)} guest={guest} />
+                ) : (
+                    <Empty title={common('notFound')} />
+                )}
             </Split>
         </>
     );

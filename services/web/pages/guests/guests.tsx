@@ -9,7 +9,7 @@ import { query, setQuery } from '../../app/router';
 import { phone } from '../../app/settings';
 import { findResource, listedGuests, others } from '../../app/sites';
 import { idsBetween, makeFilter, orderMoves, sortResources } from '../../core/filter';
-import { placeOf, stateOf, type Guest, type Resource } from '../../core/resource';
+import { identityKey, placeOf, stateOf, type Guest, type Resource } from '../../core/resource';
 import { Button } from '../../ui/button';
 import { GuestIcons, GuestMarks } from '../../ui/guest-marks';
 import { GuestOwner } from '../../ui/guest-owner';
@@ -35,6 +35,7 @@ const REORDER_MS = 3000;
 const BULK_BUTTONS = ['start', 'shutdown', 'migrate'];
 const ROW_BUTTONS = ['start', 'resume', 'shutdown'];
 
+/** The keys of the ticked guests; see identityKey(). */
 const selection = signal<ReadonlySet<string>>(new Set());
 /** The id of the row that the keys act on. */
 const cursor = signal('');
@@ -55,18 +56,23 @@ const shownIds = computed(() => {
     return sortResources(matching, order.value, keyOf).map(({ id }) => id);
 });
 
+function keyOfRow(id: string): string {
+    const guest = store.peek(id) ?? others.peek(id);
+    return guest ? identityKey(guest) : id;
+}
+
 /** With `isRange`, the rows back to the anchor follow. */
 function toggle(id: string, isRange = false): void {
     const next = new Set(selection.value);
-    const change = next.has(id) ? 'delete' : 'add';
-    for (const one of isRange ? idsBetween(shownIds.value, anchor, id) : [id]) next[change](one);
+    const change = next.has(keyOfRow(id)) ? 'delete' : 'add';
+    for (const one of isRange ? idsBetween(shownIds.value, anchor, id) : [id]) next[change](keyOfRow(one));
     selection.value = next;
     anchor = id;
 }
 
 function pickedGuests(): Guest[] {
     const picked = selection.value;
-    return picked.size ? (guests.value.filter(({ id }) => picked.has(id)) as Guest[]) : [];
+    return picked.size ? (guests.value.filter((guest) => picked.has(identityKey(guest))) as Guest[]) : [];
 }
 
 function clearSelection(): void {
@@ -82,7 +88,10 @@ function moveCursor(step: number): void {
 function extendSelection(step: number): void {
     const from = cursor.value;
     moveCursor(step);
-    selection.value = new Set([...selection.value, ...idsBetween(shownIds.value, from, cursor.value)]);
+    selection.value = new Set([
+        ...selection.value,
+        ...idsBetween(shownIds.value, from, cursor.value).map(keyOfRow),
+    ]);
 }
 
 function RowActions({ guest }: { guest: Guest }) {
@@ -113,7 +122,7 @@ function GuestRow({ id, index, style }: { id: string; index: number; style: stri
     }, [takesFocus]);
     const guest = findResource(id) as Guest | undefined;
     if (!guest) return null;
-    const selected = selection.value.has(id);
+    const selected = selection.value.has(identityKey(guest));
     return (
         <div
             role="row"
@@ -164,9 +173,9 @@ function ColumnHead({ field, title }: { field: string; title: string }) {
 function HeadRow() {
     const ids = shownIds.value;
     const picked = selection.value;
-    const count = picked.size && ids.filter((id) => picked.has(id)).length;
+    const count = picked.size && ids.filter((id) => picked.has(keyOfRow(id))).length;
     const all = count > 0 && count === ids.length;
-    const toggleAll = () => (selection.value = new Set(all ? [] : [...picked, ...ids]));
+    const toggleAll = () => (selection.value = new Set(all ? [] : [...picked, ...ids.map(keyOfRow)]));
     return (
         <div role="row" class="guest heads" aria-rowindex={1}>
             <span role="cell" class="pick">
@@ -192,7 +201,7 @@ function HeadRow() {
 function SelectionBar() {
     const picked = pickedGuests();
     if (!picked.length) return null;
-    const hidden = picked.length - shownIds.value.filter((id) => selection.value.has(id)).length;
+    const hidden = picked.length - shownIds.value.filter((id) => selection.value.has(keyOfRow(id))).length;
     return (
         <div class="selection" role="group" aria-label={t('selection')}>
             <span class="grow">
