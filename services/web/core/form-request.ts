@@ -52,6 +52,14 @@ export function overtaken(request: Values, seen: Values, now: Values): string[] 
     return names.filter((name) => (seen[name] ?? '') !== (now[name] ?? ''));
 }
 
+/** Returns the settings whose edits would overwrite a change since `base`. An edit may be of one part, as "net0.tag". */
+export function overruledEdits(edits: Values, base: Values, now: Values): string[] {
+    const edited = new Set(Object.keys(edits).map((name) => name.split('.')[0]));
+    return Object.keys(base).filter(
+        (name) => edited.has(name) && ![base[name], edits[name]].includes(now[name] ?? ''),
+    );
+}
+
 export type Slip = 'needsInteger' | 'needsNumber' | 'needsAtLeast' | 'needsAtMost' | 'needsPrefix';
 
 const NEEDS_PREFIX = /^(CIDR(v[46])?|FullRangeCIDR|pve-ipv[46]-config)$/;

@@ -1,5 +1,5 @@
 // The state of a form: its values, the request that they make, and the result of sending it.
-import type { ComponentChildren } from 'preact';
+import { h, type ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, describeError, englishOf, failedFor, request } from '../app/api';
 import { refresh } from '../app/live';
@@ -16,7 +16,7 @@ import { t as common } from '../texts/common';
 import { t } from '../texts/forms';
 import type { Choice } from './choices';
 import { noteChange, runChange, type Row } from './data';
-import { useDraft } from './draft';
+import { useDraft, type Draft } from './draft';
 import { findSlips } from './form-checks';
 import { contentOf, derive, inputsOf, type Derived } from './form-values';
 import type { InputProps } from './input';
@@ -169,6 +169,20 @@ function send(spec: FormSpec, params: Values, values: Values = {}): Promise<unkn
     const items = (name: string, value: string) => (fields[name]?.list ? value.trimEnd().split('\n') : value);
     const entries = Object.entries(params).map(([name, value]) => [name, items(name, value)]);
     return request(spec.method, Object.fromEntries(entries));
+}
+
+/** The input has the user's value, and the note shows the other. */
+function overruledNotes(draft: Draft, seen: Values = {}): FormNote[] {
+    return draft.overruled.map((name) => ({
+        text: h(
+            'span',
+            { class: 'user-text' },
+            t('draftOverruled', { label: labelOf(name), value: seen[name] || t('notSet') }),
+        ),
+        cure: { label: t('keepMine'), run: () => draft.insist(name) },
+        blocks: true,
+        leads: true,
+    }));
 }
 
 /** Says why the user may not send these values. */
@@ -328,9 +342,11 @@ export function useForm(spec: FormSpec): FormState {
         forget(name);
     };
     const choices = derive(spec.choices, values) ?? {};
-    const notes = [...(spec.notes?.(values, set) ?? []), rightsNote(spec, params, values)].filter(
-        (note): note is FormNote => Boolean(note),
-    );
+    const notes = [
+        ...(spec.notes?.(values, set) ?? []),
+        ...overruledNotes(draft, seen),
+        rightsNote(spec, params, values),
+    ].filter((note): note is FormNote => Boolean(note));
     const { discard, reset, restored } = draft;
     const content = { spec, fields, values, choices, params, absent, notes, restored };
     return { ...content, problem, failures, busy, log, answer, set, submit, discard, reset };

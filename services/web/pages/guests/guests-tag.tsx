@@ -1,6 +1,7 @@
 // Adds and removes tags of guests.
 import { nameGuests, requestGuest, runForGuests } from '../../app/guest-calls';
 import { splitTags, type Guest } from '../../core/resource';
+import { editTags, sameTags } from '../../core/tags';
 import { t as dialogs } from '../../texts/guest-dialogs';
 import { ask } from '../../ui/dialog';
 import { t as common } from '../../texts/common';
@@ -42,10 +43,17 @@ export default async function tagGuests(guests: Guest[]): Promise<void> {
     });
     if (!form) return;
     const [added, removed] = ['addTags', 'removeTags'].map((name) => splitTags(String(form.get(name))));
-    const change = (tags: string[]) => [...tags.filter((tag) => !removed.includes(tag)), ...added];
+    const change = (tags: string[]) => editTags(tags, added, removed);
     const before = new Map<string, string[]>();
-    const undo = (done: Guest[]) =>
-        void runForGuests(t('tag'), done, (guest) => changeTags(guest, () => before.get(guest.id)!));
+    const takeBack = (guest: Guest) =>
+        changeTags(guest, (now) => {
+            const old = before.get(guest.id)!;
+            if (sameTags(now, change(old))) return old;
+            throw new Error(
+                dialogs('tagsChanged', { now: now.join(', ') || '–', old: old.join(', ') || '–' }),
+            );
+        });
+    const undo = (done: Guest[]) => void runForGuests(`${common('undo')} · ${t('tag')}`, done, takeBack);
     await runForGuests(
         t('tag'),
         guests,
