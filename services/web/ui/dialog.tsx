@@ -26,6 +26,8 @@ export interface Question {
     refused?: number[];
     recoverable?: string[];
     changes?: string[];
+    /** Folds the lists `lost`, `recoverable` and `changes` behind these summaries. */
+    summaries?: Record<string, string>;
     /** The user cannot agree. */
     blocked?: boolean;
 }
@@ -54,16 +56,28 @@ export async function confirm(question: Question): Promise<boolean> {
     return (await ask(question)) !== null;
 }
 
-function Consequences({ title, lines }: { title: string; lines?: string[] }) {
+function Consequences({ title, lines, summary }: { title: string; lines?: string[]; summary?: string }) {
     if (!lines?.length) return null;
+    const list = (
+        <ul>
+            {lines.map((line) => (
+                <li>{line}</li>
+            ))}
+        </ul>
+    );
+    if (summary)
+        return (
+            <details>
+                <summary>
+                    <b>{title}</b> · {summary}
+                </summary>
+                {list}
+            </details>
+        );
     return (
         <div>
             <h3>{title}</h3>
-            <ul>
-                {lines.map((line) => (
-                    <li>{line}</li>
-                ))}
-            </ul>
+            {list}
         </div>
     );
 }
@@ -94,9 +108,17 @@ export function DialogHost() {
                 <h2 id="dialog-title">{title}</h2>
                 {text && <p>{text}</p>}
                 <Consequences title={t('refused')} lines={question.refusals} />
-                <Consequences title={t('lost')} lines={lost} />
-                <Consequences title={t('recoverable')} lines={question.recoverable} />
-                <Consequences title={t('alsoChanges')} lines={question.changes} />
+                <Consequences title={t('lost')} lines={lost} summary={question.summaries?.lost} />
+                <Consequences
+                    title={t('recoverable')}
+                    lines={question.recoverable}
+                    summary={question.summaries?.recoverable}
+                />
+                <Consequences
+                    title={t('alsoChanges')}
+                    lines={question.changes}
+                    summary={question.summaries?.changes}
+                />
                 <Consequences title={t('kept')} lines={kept} />
                 {fields}
                 {typeName && (

@@ -12,7 +12,11 @@ import { formatBytes, formatTime } from '../words/format';
 import type { Question } from './dialog';
 
 const CALLS_AT_ONCE = 4;
+const PARTS = ['lost', 'recoverable', 'changes'] as const;
 const LINES_MAX = 12;
+/** With more lines, the question for several calls shows only how many there are of each kind. */
+const UNFOLDED_MAX = 8;
+const FOLDED_MAX = 500;
 
 export interface PreviewedOption {
     /** The name of a boolean parameter. */
@@ -54,9 +58,32 @@ function describe(item: PreviewItem, withId: boolean): string {
     return `${withId && vmid ? `${vmid}: ` : ''}${parts.filter(Boolean).join(' · ')}`;
 }
 
-function shorten(lines: string[]): string[] {
-    const rest = lines.length - LINES_MAX;
-    return rest > 1 ? [...lines.slice(0, LINES_MAX), t('more', { count: rest })] : lines;
+function shorten(lines: string[], max = LINES_MAX): string[] {
+    const rest = lines.length - max;
+    return rest > 1 ? [...lines.slice(0, max), t('more', { count: rest })] : lines;
+}
+
+/** `unknown` are the sentences about calls without a preview. They count as losses. */
+function consequencesOf(made: Preview[], unknown: string[], isMany: boolean): Partial<Question> {
+    const items = (part: keyof Preview) => made.flatMap((preview) => preview[part] ?? []);
+    const ids = new Set([...items('lost'), ...items('changes')].flatMap(({ vmid }) => vmid ?? []));
+    const isFolded = isMany && PARTS.flatMap(items).length > UNFOLDED_MAX;
+    const lines = (part: keyof Preview) => [
+        ...(part === 'lost' ? unknown : []),
+        ...items(part).map((item) => describe(item, isMany || ids.size > 1)),
+    ];
+    const summaryOf = (part: keyof Preview) => {
+        const bytes = items(part).reduce((sum, { size = 0 }) => sum + size, 0);
+        return [t('items', { count: lines(part).length }), bytes > 0 && formatBytes(bytes)]
+            .filter(Boolean)
+            .join(', ');
+    };
+    const each = <T,>(make: (part: keyof Preview) => T) =>
+        Object.fromEntries(PARTS.map((part) => [part, make(part)]));
+    return {
+        ...each((part) => shorten(lines(part), isFolded ? FOLDED_MAX : LINES_MAX)),
+        summaries: isFolded ? each(summaryOf) : undefined,
+    };
 }
 
 /** Proxmox VE refuses the parameter. */
@@ -91,18 +118,12 @@ async function readQuestion(
     ];
     // A refused call among several is left out, so it loses nothing.
     const made = previews.filter((_, index) => calls.length === 1 || !refused.includes(index));
-    const items = (part: keyof Preview) => made.flatMap((preview) => preview[part] ?? []);
-    const ids = new Set([...items('lost'), ...items('changes')].flatMap(({ vmid }) => vmid ?? []));
-    const lines = (part: keyof Preview) =>
-        items(part).map((item) => describe(item, calls.length > 1 || ids.size > 1));
-    const lost = [...new Set(unknown), ...lines('lost')];
+    const consequences = consequencesOf(made, [...new Set(unknown)], calls.length > 1);
     return {
+        ...consequences,
         refusals: shorten(refusals),
-        lost: shorten(lost),
-        recoverable: shorten(lines('recoverable')),
-        changes: shorten(lines('changes')),
         refused,
-        typeName: lost.length ? name : undefined,
+        typeName: consequences.lost?.length ? name : undefined,
         blocked: refusals.length === calls.length && !hasOthers,
     };
 }

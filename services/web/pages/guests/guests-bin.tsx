@@ -1,7 +1,11 @@
 // The bin: deleted guests, each with one button that brings it back.
 import { call } from '../../app/api';
+import { forgetDeletedGuests, readDeletedGuests } from '../../app/deleted-guests';
 import { lacks, may } from '../../app/rights';
-import { requestWithWarnings } from '../../app/tasks';
+import { requestWithWarnings, waitForTask } from '../../app/tasks';
+import { runEach } from '../../core/bulk';
+import type { Params } from '../../core/request';
+import { SOME } from '../../core/rights';
 import { runChange, useFresh } from '../../forms/data';
 import type { Api } from '../../gen/api';
 import { t } from '../../texts/bin';
@@ -10,14 +14,26 @@ import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Note } from '../../ui/note';
 import { Card, Empty, Loaded, Table, type Column } from '../../ui/parts';
-import { previewedRequest } from '../../ui/preview';
+import { previewed, previewedRequest } from '../../ui/preview';
 import { formatAge, formatBytes, formatTime } from '../../words/format';
 
 type Entry = Api['GET /cluster/bin']['out'][number];
 
 const USUAL_DAYS = 3;
+const CALLS_AT_ONCE = 4;
 
-function nameOf({ vmid, name, snapshot }: Entry): string {
+/** The list of deleted guests knows their display names. */
+async function readEntries(): Promise<Entry[]> {
+    forgetDeletedGuests();
+    const [rows, saved] = await Promise.all([call('GET /cluster/bin', {}), readDeletedGuests()]);
+    return rows.map((row) => ({
+        ...row,
+        name: saved.find(({ bin }) => bin === row.entry)?.['display-name'] ?? row.name,
+    }));
+}
+
+function nameOf({ type, vmid, name, snapshot, volume = [] }: Entry): string {
+    if (type === 'volume') return t('volumeOf', { volume: volume.join(', '), vmid: String(vmid) });
     const guest = name ? `${name} (${vmid})` : String(vmid);
     return snapshot ? t('beforeRollback', { guest, snapshot }) : guest;
 }
@@ -37,10 +53,32 @@ async function remove(row: Entry) {
         await runChange(t('remove'), call('DELETE /cluster/bin', { entry: row.entry }));
 }
 
+/** It deletes the entries that the question lists, and none that has come since. */
 async function empty(rows: Entry[]) {
-    const preview = previewedRequest('DELETE /cluster/bin', { all: true }, String(rows.length));
-    if (await confirm({ title: t('emptyQuestion'), verb: t('empty'), ...preview }))
-        await runChange(t('empty'), call('DELETE /cluster/bin', { all: true }));
+    const calls = rows.map(
+        ({ entry }) =>
+            (params: Params) =>
+                call('DELETE /cluster/bin', { ...params, entry }),
+    );
+    const fields = (
+        <ul class="guest-names" tabIndex={0} aria-label={t('title')}>
+            {rows.map((row) => (
+                <li>{nameOf(row)}</li>
+            ))}
+        </ul>
+    );
+    const preview = previewed({ calls, name: String(rows.length), fields });
+    if (!(await confirm({ title: t('emptyQuestion'), verb: t('empty'), ...preview }))) return;
+    const refused = preview.live?.peek().refused ?? [];
+    const deleteAll = async () => {
+        const failures = await runEach(
+            calls.filter((_, at) => !refused.includes(at)),
+            CALLS_AT_ONCE,
+            async (send) => waitForTask(await send({})),
+        );
+        if (failures.length > 0) throw failures[0].error;
+    };
+    await runChange(t('empty'), deleteAll());
 }
 
 function columns(): Column<Entry>[] {
@@ -84,7 +122,7 @@ export default function Bin() {
     return (
         <div class="page">
             <Days />
-            <Loaded from={useFresh('bin', () => call('GET /cluster/bin', {}))}>
+            <Loaded from={useFresh('bin', readEntries)}>
                 {(rows) =>
                     rows.length === 0 ? (
                         <Empty title={t('none')} />
@@ -93,7 +131,7 @@ export default function Bin() {
                             title={t('title')}
                             action={
                                 <Button
-                                    refusal={lacks('DELETE /cluster/bin', { all: 1 })}
+                                    refusal={lacks('DELETE /cluster/bin', { entry: SOME })}
                                     onClick={() => empty(rows)}
                                 >
                                     {t('empty')}
