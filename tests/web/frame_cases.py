@@ -240,8 +240,16 @@ class Frame(BrowserCase):
         page.go("/me")
         page.press("Change the password")
         page.fill("[name=confirmation-password]", "a long password")
-        page.fill("[name=password]", "another long password" + Keys.ENTER)
-        page.gone(".side-panel")
+        page.fill("[name=password]", "another long password")
+        page.fill("[name=password-again]", "another long passwort")
+        page.find(".side-panel .note", "differ")
+        page.find("form [type=submit][aria-disabled]")
+        page.inspect("own-password")
+        page.fill("[name=password-again]", "another long password" + Keys.ENTER)
+        page.find(".notice", "Your password was changed")
+        page.open("/me/tokens")
+        page.find(".empty", "API token")
+        self.assertEqual(page.user(), user)
         Rest(self.env.node.url, self.env.ca).login(user, "another long password")
 
     def test_markup_stays_text(self) -> None:

@@ -1,4 +1,5 @@
 // The client of the REST API.
+import { signal } from '@preact/signals';
 import { encodeRequest, type Params } from '../core/request';
 import { siteOfMethod } from '../core/site';
 import type { Api, Method } from '../gen/api';
@@ -19,6 +20,9 @@ export interface Session {
 
 /** The ticket itself is in a cookie that scripts cannot read. */
 export const session = stored<Session | null>('session', null);
+
+/** While the user's password changes, the old ticket fails although the session goes on. */
+export const isReplacingTicket = signal(false);
 
 export class ApiError extends Error {
     /** The HTTP status; 0 if the gateway did not answer. */
@@ -103,7 +107,7 @@ export async function requestAnswer<T>(method: string, params: Params = {}, opti
     }
     await learnCodes(answer.codes);
     if (response.ok) return { ...answer, warnings: answer.warnings?.map(say) };
-    if (response.status === 401 && session.peek() === used) session.value = null;
+    if (response.status === 401 && session.peek() === used && !isReplacingTicket.peek()) session.value = null;
     const message = answer.message?.trim() || response.statusText || `HTTP ${response.status}`;
     throw new ApiError(response.status, message, answer.errors, response.headers.get('atoll-error') ?? '');
 }

@@ -1,6 +1,6 @@
 // Logs in and out, renews the ticket, and enforces the idle limit.
 import type { Params } from '../core/request';
-import { request, session } from './api';
+import { isReplacingTicket, request, session } from './api';
 import { idleMinutes, stored } from './settings';
 
 const TICKET_LIFE_MS = 2 * 3600_000;
@@ -37,6 +37,21 @@ async function fetchTicket(params: Params, method = 'POST /access/ticket'): Prom
 export function logIn(params: Params, method?: string): Promise<Challenge | undefined> {
     lastInputMs.value = Date.now();
     return fetchTicket(params, method);
+}
+
+/** A new password ends all tickets of the user, so this logs in again. A user with a second factor must do that. */
+export async function changeOwnPassword(params: Params): Promise<void> {
+    isReplacingTicket.value = true;
+    try {
+        await request('PUT /access/password', params);
+        const isOut = await logIn({ username: params.userid, password: params.password }).then(
+            Boolean,
+            () => true,
+        );
+        if (isOut) session.value = null;
+    } finally {
+        isReplacingTicket.value = false;
+    }
 }
 
 /** Ends the session at the server, and loads the page again so that no data stays in it. Throws ApiError. */

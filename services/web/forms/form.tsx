@@ -218,6 +218,18 @@ export function Form({ onClose, children, ...spec }: FormProps) {
         spec.onDone?.(...result);
     };
     const form = useForm({ ...spec, onDone });
+    if (spec.once && form.answer) {
+        return (
+            <form class="stack">
+                <div class="stack form-body">
+                    <Result form={form} />
+                </div>
+                <div class="buttons form-buttons">
+                    <Button onClick={onClose}>{common('close')}</Button>
+                </div>
+            </form>
+        );
+    }
     const [main, others] = arrange(form);
     return (
         <form class="stack" noValidate onSubmit={onSubmit(form)}>

@@ -100,6 +100,8 @@ export interface FormSpec {
     preview?: (values: Values) => ComponentChildren;
     /** Shows the answer in the form, which then stays open. */
     result?: (answer: unknown) => ComponentChildren;
+    /** The result has a secret that the server gives only once. It takes the place of the inputs and of the button. */
+    once?: boolean;
     /** Reports the node that the form has chosen, so that its owner can load the choices for it. */
     onNode?: (node: string) => void;
     onDone?: (answer: unknown, params: Values, values: Values) => void;
@@ -188,9 +190,10 @@ function overruledNotes(draft: Draft, seen: Values = {}): FormNote[] {
 /** Says why the user may not send these values. */
 function rightsNote(spec: FormSpec, params: Values, values: Values): FormNote | undefined {
     const next = spec.followUp?.(values);
+    const facts = { ...derive(spec.facts, values), before: spec.current };
     const text =
-        lacks(spec.method as Method, { ...params, ...derive(spec.facts, values), before: spec.current }) ??
-        (next && lacks(next.method as Method, next.params));
+        lacks(spec.method as Method, { ...params, ...facts }) ??
+        (next && lacks(next.method as Method, { ...next.params, ...facts }));
     return text ? { text, blocks: true } : undefined;
 }
 
@@ -202,11 +205,15 @@ export function hasChanges(spec: FormSpec, params: Values): boolean {
 async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<unknown> {
     const next = spec.followUp?.(values);
     if (!next) return send(spec, params, values);
-    if (hasChanges(spec, params)) await waitForTask(await send(spec, params, values));
+    const first = hasChanges(spec, params) ? await send(spec, params, values) : undefined;
+    await waitForTask(first);
     const second = request(next.method, next.params);
-    const done = !spec.current && spec.done?.(params);
+    const done = !spec.current && (spec.done?.(params) ?? (spec.once && spec.title));
     // The new entry exists now, so sending the form again could only fail.
-    return done ? second.catch((error) => notifyError(error, t('partlyDone', { done }))) : second;
+    const last = await (done
+        ? second.catch((error) => notifyError(error, t('partlyDone', { done })))
+        : second);
+    return spec.once ? first : last;
 }
 
 /** The undo carries the digest of the new state, so it fails if somebody has changed the thing since. */

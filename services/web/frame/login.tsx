@@ -6,6 +6,7 @@ import { query } from '../app/router';
 import { logIn, OPENID_VISIT, type Challenge } from '../app/session';
 import { chosenLanguage, stored } from '../app/settings';
 import { MANUAL } from '../core/help';
+import { withRealm } from '../core/login';
 import { LOCAL } from '../core/site';
 import { Button } from '../ui/button';
 import { Logo } from '../ui/icon';
@@ -119,14 +120,12 @@ export function Login({ previousUser }: { previousUser?: string }) {
             return attempt(import('../app/openid').then((openid) => openid.leaveForProvider(realm)));
         const form = new FormData(event.currentTarget as HTMLFormElement);
         const name = String(form.get('username')).trim();
-        // A name in a directory may be an email address.
-        const hasRealm =
-            type === 'ldap' || type === 'ad'
-                ? realms.some((one) => name.endsWith(`@${one.realm}`))
-                : name.includes('@');
-        return attempt(
-            logIn({ username: hasRealm ? name : `${name}@${realm}`, password: String(form.get('password')) }),
+        const username = withRealm(
+            name,
+            realm,
+            realms.map((one) => one.realm),
         );
+        return attempt(logIn({ username, password: String(form.get('password')) }));
     };
     if (challenge) {
         return (

@@ -20,7 +20,7 @@ async function readOffers() {
     return { realms, hasGroups: groups.length > 0, roles: roles.map(({ roleid = '' }) => roleid).sort() };
 }
 
-function roleChoices(roles: string[]): Option[] {
+export function roleChoices(roles: string[]): Option[] {
     const ordered = new Set([...USUAL_ROLES.filter((role) => roles.includes(role)), ...roles]);
     return [...ordered].map((value) => ({
         value,

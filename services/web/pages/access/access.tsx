@@ -1,10 +1,8 @@
 // Users, groups, roles, tokens, realms and permissions.
 import { call, session } from '../../app/api';
-import { may } from '../../app/rights';
 import { go } from '../../app/router';
 import { useLoad } from '../../app/use-api';
 import { isOn, splitList, toText } from '../../core/schema';
-import { Secret } from '../../forms/answer';
 import type { Row } from '../../forms/data';
 import { Form } from '../../forms/form';
 import { labelOf } from '../../forms/schema';
@@ -14,9 +12,11 @@ import { Card, Facts } from '../../ui/parts';
 import { t as accessWords } from '../../texts/access';
 import { t as factorWords } from '../../texts/factors';
 import { t } from '../../texts/sections';
+import { passwordForm } from './access-password-form';
 import { usePathChoices } from './access-paths';
 import { Permissions } from './access-permissions';
 import { AccessTabs } from './access-tabs';
+import { showSecret, useNewTokenForm } from './access-token-form';
 import { useNewUserForm } from './access-user-form';
 import { recoveryForm, useConfirmation } from './factor-forms';
 import Factors from './factors';
@@ -32,11 +32,7 @@ function Users() {
         icon: 'lock',
         label: t('setPassword'),
         applies: (row) => row['realm-type'] === 'pve' || row['realm-type'] === 'pam',
-        form: (row) => ({
-            method: 'PUT /access/password',
-            fixed: { userid: toText(row.userid) },
-            first: ['password', 'confirmation-password'],
-        }),
+        form: (row) => passwordForm(toText(row.userid)),
     };
     const confirmation = useConfirmation();
     const recovery: RowAction = {
@@ -115,14 +111,9 @@ async function readTokens(): Promise<Row[]> {
     );
 }
 
-function showSecret(answer: unknown) {
-    const { value, 'full-tokenid': id } = answer as Row;
-    return <Secret text={`${toText(id)}=${toText(value)}`} />;
-}
-
 function Tokens() {
     const address = (row: Row) => ({ userid: toText(row.userid), tokenid: toText(row.tokenid) });
-    const users = useLoad('users', () => call('GET /access/users', {})).data ?? [];
+    const newToken = useNewTokenForm();
     const regenerate: RowAction = {
         name: 'regenerate',
         icon: 'restart',
@@ -133,6 +124,7 @@ function Tokens() {
             fixed: { ...address(row), regenerate: 1 },
             only: [],
             result: showSecret,
+            once: true,
         }),
     };
     return (
@@ -152,16 +144,7 @@ function Tokens() {
             ]}
             first={['userid', 'tokenid', 'privsep', 'expire', 'comment']}
             empty={t('noTokens')}
-            add={{
-                initial: { userid: session.value?.username ?? '' },
-                choices: {
-                    userid: users
-                        .map(({ userid = '' }) => userid)
-                        .filter((userid) => may(`POST ${TOKEN}`, { userid })),
-                },
-                help: { userid: '' },
-                result: showSecret,
-            }}
+            add={newToken}
             edit={(row) => ({
                 fixed: address(row),
                 hide: ['regenerate'],

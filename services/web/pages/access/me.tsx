@@ -7,12 +7,14 @@ import { chosenLanguage, density, idleMinutes, theme } from '../../app/settings'
 import { FormPanel } from '../../forms/form';
 import { closePanel, openPanel, Split } from '../../forms/panel';
 import { Section } from '../../forms/section';
-import { Button, CopyButton } from '../../ui/button';
+import { Button } from '../../ui/button';
 import { Card, Head, Tabs } from '../../ui/parts';
 import { formatDuration } from '../../words/format';
 import { catalogues } from '../../texts/languages';
 import { t } from '../../texts/me';
 import { t as placeNames } from '../../texts/places';
+import { passwordForm } from './access-password-form';
+import { useNewTokenForm } from './access-token-form';
 import Factors from './factors';
 import type { PlaceProps } from '../places';
 
@@ -45,14 +47,7 @@ function Preferences({ userid }: { userid: string }) {
         formatDuration(minutes * 60),
     ]);
     const panel = query.value.get('action') === 'password' && (
-        <FormPanel
-            title={t('changePassword')}
-            method="PUT /access/password"
-            fixed={{ userid }}
-            only={['confirmation-password', 'password']}
-            labels={{ 'confirmation-password': t('currentPassword'), password: t('newPassword') }}
-            onClose={closePanel}
-        />
+        <FormPanel title={t('changePassword')} {...passwordForm(userid)} onClose={closePanel} />
     );
     return (
         <Split panel={panel}>
@@ -102,19 +97,8 @@ function Preferences({ userid }: { userid: string }) {
     );
 }
 
-function NewToken({ answer }: { answer: unknown }) {
-    const token = answer as Record<string, string>;
-    const text = `${token['full-tokenid']}=${token.value}`;
-    return (
-        <div class="stack">
-            <p>{t('secretOnce')}</p>
-            <pre>{text}</pre>
-            <CopyButton text={text} />
-        </div>
-    );
-}
-
 function Tokens({ userid }: { userid: string }) {
+    const newToken = useNewTokenForm(userid);
     return (
         <Section
             thing="token"
@@ -125,7 +109,7 @@ function Tokens({ userid }: { userid: string }) {
             columns={['tokenid', 'comment', 'expire', 'privsep']}
             first={['tokenid', 'comment', 'privsep']}
             empty={t('tokensHint')}
-            add={{ result: (answer) => <NewToken answer={answer} /> }}
+            add={newToken}
             edit={() => ({ hide: ['regenerate'] })}
             remove={() => ({ text: t('tokenLoss') })}
         />

@@ -1,8 +1,12 @@
 // The forms that change the membership of the cluster, and those for its configuration backup.
+import { call } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { go } from '../../app/router';
+import { useLoad } from '../../app/use-api';
+import { readJoinToken } from '../../core/login';
 import { placeOfTask } from '../../core/task';
 import { FormPanel } from '../../forms/form';
+import { derive } from '../../forms/form-values';
 import { closePanel } from '../../forms/panel';
 import type { FormSpec } from '../../forms/use-form';
 import type { Method } from '../../gen/api';
@@ -38,7 +42,7 @@ function joinForms(): Record<string, ClusterForm> {
             title: nodes('createCluster'),
             verb: common('create'),
             method: 'POST /cluster/config',
-            first: ['clustername', 'link0'],
+            first: ['clustername'],
             labels: { clustername: common('name') },
             suggestions: { clustername: [] },
             onDone,
@@ -47,7 +51,17 @@ function joinForms(): Record<string, ClusterForm> {
             ...join,
             title: nodes('join'),
             method: 'POST /cluster/config/join-token',
-            first: ['hostname', 'token'],
+            first: ['token'],
+            extra: { hostname: { type: 'string' } },
+            notes: ({ token }) => [
+                Boolean(token) &&
+                    !readJoinToken(token).address && { text: t('noJoinToken'), at: 'token', blocks: true },
+            ],
+            effective: ({ token = '' }) => ({ hostname: readJoinToken(token).address }),
+            toRequest: (values) => {
+                const { token, address } = readJoinToken(values.token ?? '');
+                return { ...values, token, hostname: values.hostname || address };
+            },
         },
         password: {
             ...join,
@@ -118,14 +132,61 @@ export function clusterRefusal(action: string): string | undefined {
     return lacks(formsOf('')[action].method as Method);
 }
 
+/** Returns the addresses of the node, and the one that the cluster takes unless the user chooses. */
+async function readAddresses(node: string) {
+    const [interfaces, members] = await Promise.all([
+        call('GET /nodes/{node}/network', { node }),
+        call('GET /cluster/status', {}),
+    ]);
+    const usual = members.find(({ type, name }) => type === 'node' && name === node)?.ip ?? '';
+    const own = interfaces.flatMap(({ iface, address, address6 }) =>
+        [address, address6].flatMap((value) => (value ? { value, label: value, detail: iface } : [])),
+    );
+    return {
+        usual,
+        offered:
+            !usual || own.some(({ value }) => value === usual)
+                ? own
+                : [{ value: usual, label: usual }, ...own],
+    };
+}
+
+function ClusterPanel({
+    form: { warning, ...form },
+    node,
+    hasLink,
+}: {
+    form: ClusterForm;
+    node: string;
+    hasLink: boolean;
+}) {
+    const { usual = '', offered = [] } =
+        useLoad(node, async () => (hasLink ? readAddresses(node) : undefined)).data ?? {};
+    const link: Partial<FormSpec> = {
+        extra: { ...form.extra, link0: { type: 'string' } },
+        first: [...(form.first ?? []), 'link0'],
+        labels: { ...form.labels, link0: t('ownAddress') },
+        help: { link0: t('ownAddressHelp') },
+        suggestions: { ...form.suggestions, link0: offered },
+        effective: (values) => ({ ...derive(form.effective, values), link0: usual }),
+    };
+    return (
+        <FormPanel {...form} {...(hasLink && link)} onClose={closePanel}>
+            {warning && <Note text={warning} />}
+        </FormPanel>
+    );
+}
+
 /** Returns the side panel for ?action=NAME. `node` is the node that serves the page. */
 export function clusterPanel(action: string, node: string) {
     const forms = formsOf(node);
     if (!Object.hasOwn(forms, action)) return undefined;
-    const { warning, ...form } = forms[action];
     return (
-        <FormPanel {...form} onClose={closePanel}>
-            {warning && <Note text={warning} />}
-        </FormPanel>
+        <ClusterPanel
+            key={action}
+            form={forms[action]}
+            node={node}
+            hasLink={Object.hasOwn(joinForms(), action)}
+        />
     );
 }
