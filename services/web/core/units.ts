@@ -28,6 +28,27 @@ export function splitDuration(seconds: number): [number, TimeUnit][] {
     });
 }
 
+/** The unit of each input that takes a size, as a power of 1,024. */
+const SIZE_INPUTS: Record<string, number> = {
+    memory: 2,
+    balloon: 2,
+    swap: 2,
+    'max-memory': 2,
+    'disk-size': 3,
+    growth: 3,
+    'max-disk': 3,
+};
+
+export const takesSize = (name: string) => Object.hasOwn(SIZE_INPUTS, name);
+
+/** Converts a size such as "2G" or "512 MiB" to the unit of its input. Any other text stays as it is. */
+export function inOwnUnit(name: string, text: string): string {
+    const [, figure, unit] = /^(?:current=)?\s*(\d+(?:\.\d+)?)\s*([MGT])(?:i?B)?\s*$/i.exec(text) ?? [];
+    if (!unit || !takesSize(name)) return text;
+    const size = Number(figure) * 1024 ** ('MGT'.indexOf(unit.toUpperCase()) + 2 - SIZE_INPUTS[name]);
+    return String(SIZE_INPUTS[name] === 2 ? Math.round(size) : size);
+}
+
 /** Returns a share from 0 to 1; 0 where the total is unknown. */
 export function share(used: number, total: number): number {
     return total > 0 ? Math.min(1, Math.max(0, used / total)) : 0;

@@ -1,7 +1,10 @@
 // Finds the usual slips before a form sends, and says them in plain words. The server's words are fixed by its clients.
 import { slipOf } from '../core/form-request';
+import { brokenRule } from '../core/name-rules';
 import { fieldOf, type Values } from '../core/schema';
+import { takesSize } from '../core/units';
 import { t } from '../texts/forms';
+import { t as rules } from '../texts/name-rules';
 import { derive, inputNames } from './form-values';
 import { labelOf } from './schema';
 import type { FormState } from './use-form';
@@ -30,6 +33,9 @@ function reasonOf(form: Content, name: string): string | undefined {
     // toRequest() may give a parameter another value than its input has.
     const isSent = form.params[name] === text || name.includes('.') || form.spec.extra?.[name];
     if (!isSent || text === form.spec.current?.[name]) return undefined;
+    const rule = field.list ? undefined : brokenRule(field.format, text);
+    if (rule) return rules(rule);
+    if (takesSize(name) && !/^(current=)?[-+\d.\s]*$/.test(text)) return t('needsSize');
     const slip = slipOf(field, text);
     return slip && t(slip, { min: field.min ?? '', max: field.max ?? '' });
 }

@@ -1,6 +1,7 @@
 // Computes the inputs and the content of a form from its description and the user's edits.
 import { joinParts, spreadParts } from '../core/form-layout';
 import { appliesTo, fieldOf, type Fields, type Values } from '../core/schema';
+import { inOwnUnit } from '../core/units';
 import { partsOf, schemaOf } from './schema';
 import type { FormSpec, FormState } from './use-form';
 
@@ -40,6 +41,12 @@ export function contentOf(spec: FormSpec, fields: Fields, current: Values | unde
         values[name] = kept.includes(name) ? (before[name] ?? '') : '';
     for (const [name, parts] of properties) values[name] = joinParts(name, values, parts);
     return { values, absent };
+}
+
+export function convertSizes(given: Values): { edits: Values; typed: Values } {
+    const typed = Object.entries(given).filter(([name, text]) => inOwnUnit(name, text) !== text);
+    const converted = typed.map(([name, text]) => [name, inOwnUnit(name, text)]);
+    return { edits: { ...given, ...Object.fromEntries(converted) }, typed: Object.fromEntries(typed) };
 }
 
 const NEVER_SHOWN = [

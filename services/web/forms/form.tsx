@@ -43,7 +43,7 @@ export function FormInput({ form, name, advanced }: { form: FormState; name: str
         name,
         label: labelIn(form, name),
         field: fieldOf(form.fields, name)!,
-        value: values[name] ?? '',
+        value: form.typed[name] ?? values[name] ?? '',
         error: form.problem?.reasons[name],
         choices: form.choices[name] ?? (types.length > 0 ? types : undefined),
         suggestions: derive(spec.suggestions, values)?.[name],

@@ -4,6 +4,7 @@ import { useId, useState } from 'preact/hooks';
 import { distinctOptions, findDefault, searchOptions, type Option } from '../core/choice';
 import { brokenRule } from '../core/name-rules';
 import { isOn, splitList, type Field } from '../core/schema';
+import { takesSize } from '../core/units';
 import { t as rules } from '../texts/name-rules';
 import { Picker } from '../ui/picker';
 import { t } from '../texts/forms';
@@ -139,7 +140,9 @@ function TextInput({ name, field, value, effective, attributes, onChange }: Cont
         <input
             {...shared}
             type="text"
-            inputMode={field.type === 'integer' && (field.min ?? 0) >= 0 ? 'numeric' : undefined}
+            inputMode={
+                field.type === 'integer' && (field.min ?? 0) >= 0 && !takesSize(name) ? 'numeric' : undefined
+            }
             placeholder={effective}
             autocomplete="off"
             onInput={onInput}

@@ -41,10 +41,17 @@ const MORE_PARTS: Record<string, Fields> = {
 };
 Object.assign(packed.parts, MORE_PARTS);
 
+// The API checks these parameters by a pattern or in a handler. core/name-rules.ts has their rules.
+const MORE_FORMATS = { tokenid: 'token-name', dport: 'ports', sport: 'ports' };
+
 function unpack(method: string): MethodSchema {
     const positions = Object.entries(packed.methods[method].fields);
     const fields = Object.fromEntries(positions.map(([name, at]) => [name, { ...packed.fields[at] }]));
     for (const name of Object.keys(MORE_PARTS)) if (fields[name]) fields[name].parts ??= name;
+    for (const [name, format] of Object.entries(MORE_FORMATS))
+        if (fields[name]) fields[name].format ??= format;
+    if (fields.url && method.includes('/webhook')) fields.url.format ??= 'http-url';
+    if (fields.port?.type === 'integer') fields.port.max ??= 65535;
     return { ...packed.methods[method], fields };
 }
 

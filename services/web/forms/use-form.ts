@@ -18,7 +18,7 @@ import type { Choice } from './choices';
 import { noteChange, runChange, type Row } from './data';
 import { useDraft, type Draft } from './draft';
 import { findSlips } from './form-checks';
-import { contentOf, derive, inputsOf, type Derived } from './form-values';
+import { contentOf, convertSizes, derive, inputsOf, type Derived } from './form-values';
 import type { InputProps } from './input';
 import { labelOf, schemaOf } from './schema';
 
@@ -123,6 +123,8 @@ export interface FormState {
     values: Values;
     choices: Record<string, Choice[]>;
     params: Values;
+    /** The sizes that the user has typed with a unit. `values` has them in the unit of their parameter. */
+    typed: Values;
     /** The inputs that do not apply. */
     absent: string[];
     notes: FormNote[];
@@ -298,7 +300,8 @@ export function useForm(spec: FormSpec): FormState {
     const [busy, setBusy] = useState(false);
     const [log, setLog] = useState<string>();
     const [answer, setAnswer] = useState<{ data: unknown }>();
-    const { values, absent } = contentOf(spec, fields, current, draft.edits);
+    const { edits, typed } = convertSizes(draft.edits);
+    const { values, absent } = contentOf(spec, fields, current, edits);
     const params = paramsOf(spec, current, values);
     useEffect(() => spec.onNode?.(params.node ?? ''), [params.node]);
 
@@ -356,5 +359,5 @@ export function useForm(spec: FormSpec): FormState {
     ].filter((note): note is FormNote => Boolean(note));
     const { discard, reset, restored } = draft;
     const content = { spec, fields, values, choices, params, absent, notes, restored };
-    return { ...content, problem, failures, busy, log, answer, set, submit, discard, reset };
+    return { ...content, typed, problem, failures, busy, log, answer, set, submit, discard, reset };
 }
