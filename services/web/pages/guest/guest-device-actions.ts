@@ -33,6 +33,7 @@ import { addressOf, configForm, fieldsOf, methodOf, settingRefusal, type GuestCo
 import { partsIn, titleOf } from './guest-describe';
 import { addingForm, attachForm, formatInput, mediumInput, type Offers } from './guest-devices';
 import { growForm } from './guest-grow';
+import { shutdownCure } from './guest-shutdown-cure';
 
 const change = (guest: Guest, params: Values) => requestGuest(guest, 'PUT', '/config', params);
 const readConfig = async (guest: Guest) => toValues(await configForm(guest).reread());
@@ -202,6 +203,13 @@ function moveForm(guest: Guest, name: string, value: string): Omit<FormSpec, 'ti
                     blocks: true,
                 },
             ...(hasFormats ? format.notes!(values, set) : []),
+            !isVm &&
+                guest.status !== 'stopped' && {
+                    text: hardware('moveNeedsShutdown'),
+                    cure: shutdownCure(guest),
+                    blocks: true,
+                    leads: true,
+                },
         ],
     };
 }

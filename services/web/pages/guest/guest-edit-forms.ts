@@ -1,5 +1,6 @@
 // The forms that change the processor, the memory or one device of a guest.
 import { h } from 'preact';
+import { guestMenu } from '../../app/guest-actions';
 import { resourcesOf } from '../../app/resources';
 import { isCd, isDisk, ownDisks, sizeBytes } from '../../core/guest/guest-config';
 import { refusedSettings } from '../../core/network/interfaces';
@@ -166,6 +167,12 @@ function vlanInputs(name: string, before: Values, bridges: Values[]) {
     return { absent, notes };
 }
 
+/** A running container does not notice that its interface has moved to another network. */
+function needsNewLease({ type, status }: Guest, before: Values, after: Values): boolean {
+    const hasMoved = ['bridge', 'tag'].some((part) => (before[part] ?? '') !== (after[part] ?? ''));
+    return type === 'lxc' && status !== 'stopped' && hasMoved && [before.ip, before.ip6].includes('dhcp');
+}
+
 /** The inputs of a device other than a disk. The forms that add one use them too. */
 export function deviceInputs(guest: Guest, name: string, config: Values, bridges: Values[] = []): Design {
     const first = FIRST_PARTS[stemOf(name)];
@@ -193,7 +200,21 @@ export function deviceInputs(guest: Guest, name: string, config: Values, bridges
         [key('ip6')]: t('noAddress'),
         [key('mtu')]: guest.type === 'lxc' ? t('mtuOfBridge') : '1500',
     };
-    return { only: [name], spread: [name], first: first.map(key), absent, effective, notes: vlans.notes };
+    const keepsLease = (values: Values) =>
+        needsNewLease(
+            guest,
+            partsIn(guest, name, config[name] ?? ''),
+            partsIn(guest, name, values[name] ?? ''),
+        );
+    const notes: FormSpec['notes'] = (values, set) => [
+        ...vlans.notes(values, set),
+        keepsLease(values) && { text: t('keepsLease') },
+    ];
+    const onDone: FormSpec['onDone'] = (_answer, _params, values) => {
+        const [restart] = keepsLease(values) ? guestMenu([guest], ['reboot']) : [];
+        if (restart && !restart.refusal) restart.run();
+    };
+    return { only: [name], spread: [name], first: first.map(key), absent, effective, notes, onDone };
 }
 
 /** `name` is a setting. The settings of the processor share one form, and so do those of the memory. */
