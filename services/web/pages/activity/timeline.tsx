@@ -6,10 +6,11 @@ import type { Row } from '../../forms/data';
 import type { RowControls } from '../../forms/section';
 import { Icon } from '../../ui/icon';
 import { Note } from '../../ui/note';
+import { BackupState } from '../backup/backup-state';
 import { t as common } from '../../texts/common';
 import { formatBytes, formatTime } from '../../words/format';
 import { t } from '../../texts/snapshots';
-import { BackupState, storageOf } from '../backup/backup-list';
+import { storageOf } from '../backup/backup-list';
 import './timeline.css';
 
 const LANE_PX = 18;

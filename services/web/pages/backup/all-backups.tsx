@@ -12,8 +12,8 @@ import { t as common } from '../../texts/common';
 import { Button } from '../../ui/button';
 import { Card, Empty, Loaded, Table, type Column } from '../../ui/parts';
 import { formatAge, formatBytes, formatNumber, formatTime } from '../../words/format';
-import { BackupState } from './backup-list';
 import { Restore } from './backup-restore';
+import { BackupState } from './backup-state';
 import { BackupTabs } from './backup-tabs';
 import { BringBackButton, BringBackForm, SilentStorages } from './bring-back';
 
@@ -51,7 +51,7 @@ function guestColumns(isComplete: boolean, isNarrow: boolean): Column<SavedGuest
     ];
     return [
         { title: backups('guest'), cell: (row) => <GuestCell row={row} /> },
-        { title: t('newest'), cell: ({ time }) => (time ? formatAge(time) : ''), minor: true },
+        { title: t('newest'), cell: ({ time }) => (time ? formatAge(time) : '') },
         ...(isNarrow ? [] : details),
         { title: common('actions'), cell: (row) => row.state === 'deleted' && <BringBackButton row={row} /> },
     ];

@@ -9,33 +9,71 @@ import { isOn } from '../../core/schema';
 import { formatValue } from '../../forms/answer';
 import { Button } from '../../ui/button';
 import { Icon } from '../../ui/icon';
+import { notify, notifyError } from '../../ui/notices';
 import { Loaded, Table, type Column } from '../../ui/parts';
+import { saveFile } from '../../ui/save';
 import { t } from '../../texts/backup-files';
 import '../activity/timeline.css';
+import { t as common } from '../../texts/common';
 
 const FILES = '/nodes/{node}/storage/{storage}/file-restore';
 const LIST_TIMEOUT_MS = 610_000;
 const ROWS_MAX = 300;
+const CHECKED_BYTES = 64 * 2 ** 20;
 const FILTER_FROM = 15;
 
 type Backup = { node: string; storage: string; volume: string };
 type Folder = { text: string; filepath: string };
 type Entry = Folder & { type: string; leaf: unknown; size?: number; mtime?: number };
 
-/** Links, so that the browser streams the download to the disk. */
+/** Returns the whole answer, or undefined if it is too large for that. Throws the cause of a failure. */
+async function readDownload(url: string): Promise<Blob | undefined> {
+    const response = await fetch(url).catch(() => Promise.reject(new Error(t('brokeOff'))));
+    if (!response.ok)
+        throw new Error((await response.json().catch(() => ({}))).message ?? `HTTP ${response.status}`);
+    const reader = response.body!.getReader();
+    const parts: BlobPart[] = [];
+    for (let bytes = 0; bytes <= CHECKED_BYTES;) {
+        const { value } = await reader.read().catch(() => Promise.reject(new Error(t('brokeOff'))));
+        if (!value) return new Blob(parts);
+        parts.push(value);
+        bytes += value.length;
+    }
+    await reader.cancel();
+    return undefined;
+}
+
+/** The browser tells the page nothing about its own downloads, so it streams only the large ones to the disk. */
+async function download(url: string, name: string, label: string): Promise<void> {
+    const dismiss = notify(common('taskStarted', { label }));
+    try {
+        const data = await readDownload(url);
+        if (data) return saveFile(data, name);
+        Object.assign(document.createElement('a'), { href: url, download: '' }).click();
+        notify(t('browserContinues', { name }));
+    } catch (error) {
+        notifyError(error, label);
+    } finally {
+        dismiss();
+    }
+}
+
 function Downloads({ backup, entry }: { backup: Backup; entry: Entry }) {
     const { filepath, text: name } = entry;
-    const link = (text: string, label: string, tar: number) => (
-        <a
-            class="btn"
-            download=""
-            aria-label={label}
-            href={encodeRequest(`GET ${FILES}/download`, { ...backup, filepath, tar }, currentSite).url}
-        >
-            {text}
-        </a>
-    );
-    if (entry.type === 'f' || entry.type === 'h') return link(t('download'), t('downloadFile', { name }), 0);
+    const link = (text: string, label: string, tar: number, ending = `.${text}`) => {
+        const { url } = encodeRequest(`GET ${FILES}/download`, { ...backup, filepath, tar }, currentSite);
+        const onClick = (event: Event) => {
+            event.preventDefault();
+            void download(url, name + ending, label);
+        };
+        return (
+            <a class="btn" download="" aria-label={label} href={url} onClick={onClick}>
+                {text}
+            </a>
+        );
+    };
+    if (entry.type === 'f' || entry.type === 'h')
+        return link(t('download'), t('downloadFile', { name }), 0, '');
     if (isOn(entry.leaf)) return null;
     return (
         <>

@@ -1,4 +1,5 @@
 // Runs a backup job or a test restore now, and reports its real end. Each node starts its own task for it.
+import { signal } from '@preact/signals';
 import { call, request } from '../../app/api';
 import { notifyDone } from '../../app/tasks';
 import { placeOfTask } from '../../core/task';
@@ -12,6 +13,9 @@ type Run = Api['GET /cluster/backup-info/runs']['out'][number];
 
 const POLL_MS = 1000;
 const MAX_FAILED_POLLS = 60;
+
+/** The jobs that this page has started, until they end. */
+export const startedJobs = signal<string[]>([]);
 
 async function readRuns(id: string): Promise<Run[]> {
     return (await call('GET /cluster/backup-info/runs', {})).filter((run) => run.id === id);
@@ -51,6 +55,8 @@ function reportEnd(label: string, runs: Run[]): void {
 
 /** `api` is the path of the jobs. Never throws. */
 export async function runJobNow(api: string, id: string): Promise<void> {
+    if (startedJobs.peek().includes(id)) return;
+    startedJobs.value = [...startedJobs.peek(), id];
     const label = `${t('runNow')} · ${id}`;
     let dismiss = () => {};
     let link: string | undefined;
@@ -70,6 +76,7 @@ export async function runJobNow(api: string, id: string): Promise<void> {
     } catch (error) {
         notifyError(error, label, link);
     }
+    startedJobs.value = startedJobs.peek().filter((other) => other !== id);
     dismiss();
     noteChange();
 }

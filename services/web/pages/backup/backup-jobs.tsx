@@ -10,7 +10,7 @@ import { isOn, toText } from '../../core/schema';
 import { placeOfTask } from '../../core/task';
 import { useFresh, useFreshApi, type Row } from '../../forms/data';
 import { labelOf } from '../../forms/schema';
-import { Section } from '../../forms/section';
+import { Section, type RowAction } from '../../forms/section';
 import { Subtabs } from '../../forms/subtabs';
 import type { Api } from '../../gen/api';
 import { Button } from '../../ui/button';
@@ -19,7 +19,7 @@ import { Card, Loaded, Table, type Column } from '../../ui/parts';
 import { t as forms } from '../../texts/forms';
 import { t } from '../../texts/backup-jobs';
 import { formatTime } from '../../words/format';
-import { runJobNow } from './backup-job-run';
+import { runJobNow, startedJobs } from './backup-job-run';
 import type { PlaceProps } from '../places';
 import { jobForm, proposedJob, selectionOfJob } from './backup-job-form';
 import { BackupTabs } from './backup-tabs';
@@ -112,12 +112,21 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
         const run = own.find(({ status }) => status !== 'idle') ?? own.find(hasFailed) ?? own[0];
         return run && <RunState run={run} />;
     };
-    const runNow = ({ id }: Row) => (
+    const runNow: RowAction = {
+        name: 'run',
+        icon: 'play',
+        label: t('runNow'),
+        refusal: ({ id }) => lacks(`POST ${api}/{id}/run`, { id }),
+        run: ({ id }) => void runJobNow(api, toText(id)),
+    };
+    const started = startedJobs.value;
+    const runButton = (job: Row) => (
         <Button
-            refusal={lacks(`POST ${api}/{id}/run`, { id })}
-            onClick={() => void runJobNow(api, toText(id))}
+            refusal={lacks(`POST ${api}/{id}/run`, job)}
+            busy={started.includes(toText(job.id))}
+            onClick={() => runNow.run?.(job)}
         >
-            {t('runNow')}
+            {runNow.label}
         </Button>
     );
     const nextRun = (job: Row) =>
@@ -137,7 +146,7 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
                 { title: t('guests'), cell: selectionOf, minor: true },
                 'storage',
                 { title: t('lastRun'), cell: lastRun },
-                { title: t('start'), cell: runNow, minor: true },
+                { title: t('start'), cell: runButton, minor: true },
             ]}
             empty={t(kind === 'jobs' ? 'noJobs' : 'noTests')}
             add={{ ...form, initial: proposedJob(kind, query.value.get('for') ?? '', existing) }}
@@ -147,6 +156,7 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
             })}
             remove={() => ({ kept: [t('itsBackups')] })}
             actions={[
+                runNow,
                 {
                     name: 'volumes',
                     icon: 'storage',

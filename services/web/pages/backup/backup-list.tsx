@@ -16,6 +16,7 @@ import { t } from '../../texts/backups';
 import { BackupFiles } from './backup-files';
 import { pruneStorage } from './backup-prune';
 import { BackupConfiguration, Restore } from './backup-restore';
+import { BackupState } from './backup-state';
 
 export const CONTENT = '/nodes/{node}/storage/{storage}/content';
 
@@ -23,21 +24,6 @@ export const storageOf = (row: Row) => toText(row.volid).split(':')[0];
 
 export function nameOfBackup(row: Row): string {
     return t('backupOf', { vmid: toText(row.vmid), time: formatValue('ctime', row.ctime) });
-}
-
-export function BackupState({ row }: { row: Row }) {
-    const verified = (row.verification as Row | undefined)?.state;
-    const marks = [
-        isOn(row.former) && t('former'),
-        isOn(row.protected) && t('protected'),
-        row.encrypted && t('encrypted'),
-        verified === 'ok' && t('verified'),
-    ];
-    return (
-        <>
-            {marks.filter(Boolean).join(', ')} {verified === 'failed' && <b class="warn">{t('damaged')}</b>}
-        </>
-    );
 }
 
 /** `vmid` is the guest that a restore can replace; by default the one in the name of the backup. */

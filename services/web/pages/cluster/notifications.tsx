@@ -31,6 +31,7 @@ import type { PlaceProps } from '../places';
 import { SettingsTabs } from './settings-tabs';
 
 const ENDPOINTS = '/cluster/notifications/endpoints';
+const TEST = 'POST /cluster/notifications/targets/{name}/test';
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 
 const readTargets = () => call('GET /cluster/notifications/targets', {});
@@ -106,11 +107,7 @@ function Targets() {
     const [action, subject] = ['action', 'for'].map((name) => query.value.get(name) ?? '');
     const edited = action === 'change' && targets.find(({ name }) => name === subject);
     const newType = chosenType(targetTypes());
-    const test = (name: string) =>
-        void runChange(
-            `${t('test')} · ${name}`,
-            call('POST /cluster/notifications/targets/{name}/test', { name }),
-        );
+    const test = (name: string) => void runChange(`${t('test')} · ${name}`, call(TEST, { name }));
 
     return (
         <Section
@@ -132,13 +129,20 @@ function Targets() {
                 {
                     title: t('test'),
                     cell: ({ name }) => (
-                        <Button
-                            refusal={lacks('POST /cluster/notifications/targets/{name}/test')}
-                            onClick={() => test(String(name))}
-                        >
+                        <Button refusal={lacks(TEST)} onClick={() => test(String(name))}>
                             {t('test')}
                         </Button>
                     ),
+                    minor: true,
+                },
+            ]}
+            actions={[
+                {
+                    name: 'test',
+                    icon: 'check',
+                    label: t('test'),
+                    refusal: lacks(TEST),
+                    run: ({ name }) => test(String(name)),
                 },
             ]}
             remove={(row) => row.origin !== 'builtin' && removalOf(row, rules ?? [])}

@@ -1,7 +1,9 @@
 // The backup stores of a node; with ?store=NAME, the snapshots or the sync jobs of one.
-import { request } from '../../app/api';
+import { call, request } from '../../app/api';
+import { nameOfSaved, type SavedGuest } from '../../app/deleted-guests';
 import { lacks } from '../../app/rights';
 import { go, query } from '../../app/router';
+import { useLoad } from '../../app/use-api';
 import { isOn, toText, toValues, type Values } from '../../core/schema';
 import { endsWithWarnings } from '../../core/wording';
 import { Answer } from '../../forms/answer';
@@ -14,6 +16,7 @@ import { Button } from '../../ui/button';
 import { ask } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
 import { Loaded } from '../../ui/parts';
+import { BackupState } from '../backup/backup-state';
 import { t as s3 } from '../../texts/backup-s3';
 import { t } from '../../texts/backup-stores';
 import { t as backups } from '../../texts/backups';
@@ -264,7 +267,20 @@ function deletions(where: StoreProps): RowAction[] {
     ];
 }
 
+/** A backup that a storage of this cluster lists has the name of its guest. Any other has only a type and an id. */
+function guestOf(row: Row, saved: SavedGuest[]): string {
+    const [type, id] = toText(row.group).split('/').slice(-2);
+    const known = saved.find(({ volid }) =>
+        volid?.endsWith(`:backup/${toText(row.snapshot).split('/').slice(-3).join('/')}`),
+    );
+    const name = known ? nameOfSaved(known) : `${type === 'host' ? type : type.toUpperCase()} ${id}`;
+    return row.ns ? `${toText(row.ns)} › ${name}` : name;
+}
+
 function Snapshots({ node, store, own }: StoreProps & { own: Row }) {
+    const saved = useLoad('saved', () => call('GET /cluster/backup-info/backups', {})).data ?? [];
+    const time = (row: Row) => formatTime(Number(row.time));
+    const state = (row: Row) => <BackupState row={{ ...row, verification: { state: row.verification } }} />;
     const lock = {
         title: s3('lockedUntil'),
         cell: (row: Row) => (row['locked-until'] ? formatTime(Number(row['locked-until'])) : ''),
@@ -280,15 +296,16 @@ function Snapshots({ node, store, own }: StoreProps & { own: Row }) {
             title={t('snapshots')}
             api={`${API}/{store}/snapshots`}
             id="snapshot"
+            nameOf={(row) => `${guestOf(row, saved)} · ${time(row)}`}
             params={{ node, store }}
             columns={[
-                'snapshot',
-                { title: t('verification'), cell: (row) => toText(row.verification) },
+                { title: backups('guest'), cell: (row) => guestOf(row, saved) },
+                { title: backups('time'), cell: time },
+                { title: backups('state'), cell: state },
                 ...(own['lock-mode'] ? [lock] : []),
                 'size',
                 'owner',
-                'encrypted',
-                'protected',
+
                 'comment',
             ]}
             empty={t('noSnapshots')}

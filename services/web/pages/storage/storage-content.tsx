@@ -16,6 +16,7 @@ import { t as forms } from '../../texts/forms';
 import { t as gallery } from '../../texts/gallery';
 import { t as imports } from '../../texts/machine-import';
 import { t } from '../../texts/sections';
+import { formatBytes } from '../../words/format';
 import { DownloadPanel, PullPanel } from './storage-download';
 import { UploadPanel, type UploadTarget } from './storage-upload';
 
@@ -23,6 +24,12 @@ const CONTENT = '/nodes/{node}/storage/{storage}/content';
 const UPLOADED = ['iso', 'vztmpl', 'import'];
 
 const nameOf = (row: Row) => toText(row.volid).replace(/^[^:]*:(.*\/)?/, '');
+
+/** A container's folder has no size of its own. */
+function sizeOf(row: Row): string {
+    const bytes = Number(row.size || row.used || row['approximate-size'] || 0);
+    return bytes > 0 || row.format !== 'subvol' ? formatBytes(bytes) : '–';
+}
 
 function Transfer({ target }: { target: UploadTarget }) {
     const action = query.value.get('action');
@@ -74,7 +81,7 @@ export function StorageContent(target: UploadTarget) {
             read={() => call(`GET ${CONTENT}`, target)}
             columns={[
                 { title: labelOf('name'), cell: nameOf },
-                'size',
+                { title: labelOf('size'), cell: sizeOf },
                 'format',
                 ...(uploads ? [] : [owner]),
                 'ctime',
