@@ -54,3 +54,16 @@ export function readDryPrune(lines: string[]): { removed: string[]; total: numbe
     const sum = /\bwould remove (\d+) of (\d+) snapshots$/m.exec(lines.join('\n'));
     return sum && Number(sum[1]) === removed.length ? { removed, total: Number(sum[2]) } : undefined;
 }
+
+/**
+ * Finds the sentence of the server among English templates such as "rule {{pos}} of {{file}}". The first that fits
+ * counts. Returns its key and its values.
+ */
+export function matchSentence(templates: Record<string, string>, text: string) {
+    for (const [key, template] of Object.entries(templates)) {
+        const pattern = template.replace(/[.*+?^$()|[\]\\]/g, '\\$&').replace(/\{\{(\w+)\}\}/g, '(?<$1>.+?)');
+        const match = new RegExp(`^${pattern}$`).exec(text);
+        if (match) return { key, values: { ...match.groups } };
+    }
+    return undefined;
+}

@@ -192,7 +192,7 @@ function Result({ form: { answer, spec } }: { form: FormState }) {
     useEffect(() => void (answer && box.current?.scrollIntoView({ block: 'nearest' })), [answer]);
     return (
         <div aria-live="polite" ref={box}>
-            {answer && spec.result?.(answer.data)}
+            {answer && spec.result?.(answer.data, answer.params)}
         </div>
     );
 }

@@ -99,7 +99,7 @@ export interface FormSpec {
     /** Shows below the first inputs what their values would do. */
     preview?: (values: Values) => ComponentChildren;
     /** Shows the answer in the form, which then stays open. */
-    result?: (answer: unknown) => ComponentChildren;
+    result?: (answer: unknown, params: Values) => ComponentChildren;
     /** The result has a secret that the server gives only once. It takes the place of the inputs and of the button. */
     once?: boolean;
     /** Reports the node that the form has chosen, so that its owner can load the choices for it. */
@@ -136,7 +136,7 @@ export interface FormState {
     busy: boolean;
     /** The address of the log of the task that the form started. */
     log?: string;
-    answer?: { data: unknown };
+    answer?: { data: unknown; params: Values };
     set: (name: string, value: string) => void;
     submit: () => Promise<void>;
     discard: () => void;
@@ -299,11 +299,15 @@ export function useForm(spec: FormSpec): FormState {
     const { problem, failures, fail, forget } = useProblem();
     const [busy, setBusy] = useState(false);
     const [log, setLog] = useState<string>();
-    const [answer, setAnswer] = useState<{ data: unknown }>();
+    const [last, setAnswer] = useState<FormState['answer']>();
     const { edits, typed } = convertSizes(draft.edits);
     const { values, absent } = contentOf(spec, fields, current, edits);
     const params = paramsOf(spec, current, values);
     useEffect(() => spec.onNode?.(params.node ?? ''), [params.node]);
+
+    // The answer to a question holds only for the inputs that asked it.
+    const isStale = spec.method.startsWith('GET') && JSON.stringify(last?.params) !== JSON.stringify(params);
+    const answer = isStale ? undefined : last;
 
     const finish = async (data: unknown) => {
         const task = parseUpid(data);
@@ -317,7 +321,7 @@ export function useForm(spec: FormSpec): FormState {
             const [undo] = await Promise.all([undoOf(spec, digest ? undefined : seen, values), refresh()]);
             if (!spec.result) notifyDone(spec.title, { link, undo, warned }, spec.done?.(params));
         }
-        setAnswer({ data });
+        setAnswer({ data, params });
         if (shown.current) spec.onDone?.(data, params, values);
     };
     const submit = async () => {

@@ -2,6 +2,7 @@
 import { call } from '../../app/api';
 import { resourcesOf } from '../../app/resources';
 import { lacks } from '../../app/rights';
+import { saySentence } from '../../app/sentences';
 import { runChange, useFresh } from '../../forms/data';
 import { Note } from '../../ui/note';
 import { Loaded, Table } from '../../ui/parts';
@@ -60,7 +61,7 @@ export default function Deliveries() {
                             empty={t('noDeliveries')}
                             columns={[
                                 { title: t('time'), cell: ({ time = 0 }) => formatTime(time) },
-                                { title: t('title'), cell: ({ title }) => title },
+                                { title: t('title'), cell: ({ title = '' }) => saySentence(title) },
                                 { title: t('node'), cell: ({ node }) => node, minor: true },
                                 { title: t('target'), cell: ({ target }) => target },
                                 {

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import type { Result } from '../../app/methods';
 import { findGuest, resourcesOf } from '../../app/resources';
 import { may } from '../../app/rights';
+import { saySentence } from '../../app/sentences';
 import type { Option } from '../../core/choice';
 import { addressOfRule, isIcmp } from '../../core/network/firewall';
 import { addressesOf } from '../../core/resource';
@@ -13,6 +14,7 @@ import { t } from '../../texts/firewall';
 import { explainTexts } from '../../texts/firewall-inputs';
 import { PROTOCOLS } from './firewall-rule-form';
 import type { ScopeProps } from './firewall-scope';
+import { serviceOf } from './firewall-sentence';
 import { outcomeOf, VerdictIcon } from './firewall-verdict';
 
 type Explanation = Result<'GET /cluster/firewall/explain'>;
@@ -53,7 +55,15 @@ function missingAddresses(values: Values): string[] {
     return [lacks(values.from, values.source), lacks(values.to, values.dest)].flat();
 }
 
-function Answer({ verdict, message = '', source = '', dest = '', steps = [], notes = [] }: Explanation) {
+function Answer({
+    verdict,
+    message = '',
+    source = '',
+    dest = '',
+    steps = [],
+    notes = [],
+    port,
+}: Explanation & { port: string }) {
     // The message quotes the step that decides.
     const deciding = steps
         .filter(({ place = '', reason = '' }) => message.includes(place) && message.includes(reason))
@@ -62,18 +72,18 @@ function Answer({ verdict, message = '', source = '', dest = '', steps = [], not
         <div class="fw-status fw-answer">
             <h2>
                 <VerdictIcon action={verdict} />
-                {outcomeOf(verdict)}: {source} → {dest}
+                {outcomeOf(verdict)}: {source} → {dest}, {port}
             </h2>
-            {!deciding && <p>{message}</p>}
-            {deciding && notes.length > 0 && <p>{notes.join(' ')}</p>}
+            {!deciding && <p>{saySentence(message)}</p>}
+            {deciding && notes.length > 0 && <p>{notes.map(saySentence).join(' ')}</p>}
             <ol class="fw-rules">
                 {steps.map((step) => (
                     <li key={step.place} aria-current={step === deciding || undefined}>
                         <VerdictIcon action={step.verdict} />
                         <div class="fw-text">
-                            <b>{outcomeOf(step.verdict)}</b>: {step.place}{' '}
+                            <b>{outcomeOf(step.verdict)}</b>: {saySentence(step.place ?? '')}{' '}
                             {step === deciding && <span class="tag">{t('decides')}</span>}
-                            <small>{step.reason}</small>
+                            <small>{saySentence(step.reason ?? '')}</small>
                         </div>
                         {addressOfRule(step) && (
                             <a class="btn" href={addressOfRule(step)}>
@@ -112,7 +122,9 @@ export function Explain({ scope }: ScopeProps) {
                         ...(isAddress(from) ? ['source'] : []),
                         ...(isAddress(to) ? ['dest'] : []),
                     ]}
-                    result={(answer) => <Answer {...(answer as Explanation)} />}
+                    result={(answer, params) => (
+                        <Answer {...(answer as Explanation)} port={serviceOf(params)} />
+                    )}
                     onClose={() => setRound(round + 1)}
                 >
                     <p class="muted">{t('explainHelp')}</p>

@@ -2,7 +2,7 @@
 import type { Values } from '../../core/schema';
 import { t } from '../../texts/firewall';
 
-function serviceOf({ macro, proto, dport, sport, 'icmp-type': icmp }: Values): string {
+export function serviceOf({ macro, proto, dport, sport, 'icmp-type': icmp }: Values): string {
     const words = [
         macro,
         proto && (/^\d+$/.test(proto) ? t('protocolNumber', { proto }) : proto.toUpperCase()),
