@@ -3,7 +3,7 @@ import { call } from '../../app/api';
 import { say } from '../../app/messages';
 import { requestGuest } from '../../app/guest-calls';
 import { findGuest, resourcesOf } from '../../app/resources';
-import { may } from '../../app/rights';
+import { lacks, may } from '../../app/rights';
 import { waitForTask } from '../../app/tasks';
 import { useLookups } from '../../app/use-api';
 import { isCd, isCloudInit, isDisk, isUnused, withMedium } from '../../core/guest/guest-config';
@@ -13,6 +13,7 @@ import { nodeNames } from '../../forms/choices';
 import type { Row } from '../../forms/data';
 import { Radios } from '../../forms/radios';
 import type { FormNote, FormSpec } from '../../forms/use-form';
+import { t as cluster } from '../../texts/cluster';
 import { t } from '../../texts/ha';
 import { language } from '../../words/words';
 import { proposeJobId } from '../backup/replication-run';
@@ -112,6 +113,12 @@ async function readFindings(guest: Guest): Promise<Findings> {
     return { ...found, obstacles };
 }
 
+const witnessCure = () => ({
+    label: cluster('addWitness'),
+    href: '/nodes?action=witness',
+    refusal: lacks('POST /cluster/config/qdevice'),
+});
+
 async function readCheck(sid: string): Promise<Check> {
     const guest = findGuest(sid.replace(/.*:/, ''));
     if (!guest) return {};
@@ -175,7 +182,7 @@ export function useRemedies(sid?: string, isManaged = false): Remedies {
         const { needsWitness, watchdog, findings } = checkOf(values)?.data ?? {};
         const obstacles = Object.values(findings?.obstacles ?? {}).flatMap((note) => note ?? []);
         return [
-            !!needsWitness && { text: t('needsWitness'), tone: 'bad', blocks: true },
+            !!needsWitness && { text: t('needsWitness'), cure: witnessCure(), tone: 'bad', blocks: true },
             !isManaged &&
                 !!watchdog && { text: t('noWatchdog', { reason: watchdog }), tone: 'bad', blocks: true },
             ...obstacles.map((note): FormNote => ({

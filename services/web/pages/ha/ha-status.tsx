@@ -1,13 +1,15 @@
 // The state of high availability: the manager, and tables of the guests and the nodes.
+import { requestAnswer } from '../../app/api';
 import { say } from '../../app/messages';
 import { findGuest, resourcesOf } from '../../app/resources';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
+import { saySentence } from '../../app/sentences';
 import { isInMaintenance, type ClusterFacts } from '../../core/risks';
 import { managerIsSilent } from '../../core/wording';
 import { Answer } from '../../forms/answer';
 import { nodeNames } from '../../forms/choices';
-import { useFreshApi } from '../../forms/data';
+import { useFresh } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
 import { closePanel, openPanel, Split } from '../../forms/panel';
 import { wordFor } from '../../forms/schema';
@@ -180,14 +182,22 @@ function OperationPanel({ name }: { name: Operation }) {
 }
 
 export function HaStatus() {
-    const status = useFreshApi<Rows>('GET /cluster/ha/status/current', { verbose: 1 }, REFRESH_MS);
+    const status = useFresh(
+        'status',
+        () => requestAnswer<Rows>('GET /cluster/ha/status/current', { verbose: 1 }),
+        REFRESH_MS,
+    );
     const action = query.value.get('action') ?? '';
     return (
         <Split panel={Object.hasOwn(OPERATIONS, action) && <OperationPanel name={action as Operation} />}>
             <div class="page">
                 <Loaded from={status}>
-                    {(rows) => (
+                    {({ data: rows, warnings = [] }) => (
                         <>
+                            {' '}
+                            {warnings.map((text) => (
+                                <Note key={text} text={saySentence(text)} />
+                            ))}{' '}
                             <Manager rows={rows} />
                             <Guests rows={rows.filter((row) => row.type === 'service')} />
                             <Nodes rows={rows} />
