@@ -49,9 +49,10 @@ async function fill(form) {
     const typed = all('label.field', form).map((label) => [/^Type (.*) to confirm/.exec(label.innerText), label]);
     for (const [match, label] of typed) if (match) type(label.querySelector('input'), match[1]);
     const [text] = all('[name=comment], [name=description], [name=display-name], [name=notes], [name=addTags]', form);
+    const [first] = all('[type=text]', form);
     if (text) type(text, `pressed${Date.now()}`);
     else if (isEdit && all('[type=checkbox]', form).length) all('[type=checkbox]', form).at(-1).click();
-    else if (isEdit) for (const input of all('[type=text]', form).slice(0, 1)) type(input, String(Number(input.value) + 1 || 1));
+    else if (isEdit && first) type(first, String(Number(first.value) + 1 || 1));
     await settle();
 }
 

@@ -32,11 +32,31 @@ export function backupActions(node: string, vmid?: number): RowAction[] {
         (method: Method) =>
         ({ volid }: Row) =>
             lacks(method, { node, volume: volid });
-    // prettier-ignore
     return [
-        { name: 'restore', icon: 'restart', label: t('restore'), refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
-        { name: 'files', icon: 'find', label: files('files'), refusal: refusal('GET /nodes/{node}/storage/{storage}/file-restore/list'), wide: true, view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
-        { name: 'configuration', icon: 'list', label: t('configuration'), refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
+        {
+            name: 'restore',
+            icon: 'restart',
+            label: t('restore'),
+            refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'),
+            view: (backup) => <Restore {...{ node, backup, vmid }} />,
+        },
+        {
+            name: 'files',
+            icon: 'find',
+            label: files('files'),
+            refusal: refusal('GET /nodes/{node}/storage/{storage}/file-restore/list'),
+            wide: true,
+            view: (backup) => (
+                <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} />
+            ),
+        },
+        {
+            name: 'configuration',
+            icon: 'list',
+            label: t('configuration'),
+            refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'),
+            view: (backup) => <BackupConfiguration {...{ node, backup }} />,
+        },
     ];
 }
 
