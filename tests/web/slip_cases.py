@@ -84,6 +84,7 @@ class Slips(GuestCase):
         page.find(".tree", "busy")
         page.open("/guest/7521/hardware?action=move&for=rootfs")
         page.find("form .note:has(button)", "only while it is off")
+        self.assertEqual(len(page.all(".side-panel")), 1)
         page.go("/guest/7521/hardware?edit=net0")
         page.fill("[name='net0.tag']", "5")
         page.find("form .note", "keeps the address")

@@ -105,7 +105,7 @@ class Firewall(NetworkCase):
         page.choose("[name=action]", "DROP")
         self.fill(dport="99999")
         page.press("Use TCP")
-        self.assert_refused("Add", "dport", "99999")
+        self.assert_refused("Add", "dport", "at most 65535")
         self.fill(dport="25")
         self.submit("Add")
         self.add_rule(f"{place}/rules", "REJECT", type="out", dest="192.0.2.0/24")

@@ -54,10 +54,19 @@ def furnish(env: NodeEnv) -> None:
     rest.wait(rest.post(env.path("backup-stores"), store="main", path=env.node.state_dir + "/stores/main"))
 
 
+def is_idle(env: NodeEnv) -> bool:
+    """The VM has no operating system, so only a stop ends its shutdown. A console is a task too, and stays open."""
+    tasks = env.rest.get(env.path("tasks"), source="active")
+    for task in tasks:
+        if task["type"] in ("qmshutdown", "qmreboot"):
+            env.rest.wait(env.rest.post(env.path("qemu", task["id"], "status", "stop"), **{"overrule-shutdown": 1}))
+    return all(task["type"].endswith("proxy") for task in tasks)
+
+
 def keep_guests(env: NodeEnv) -> None:
     """Takes back what a control has done to the tenant's guests: there are a stopped VM and a stopped container."""
     rest, present = env.rest, set()
-    wait_for("the end of the tasks", 120, lambda: not rest.get(env.path("tasks"), source="active"), 0.1)
+    wait_for("the end of the tasks", 60, lambda: is_idle(env), 0.1)
     for kind in ("qemu", "lxc"):
         for row in rest.get(env.path(kind)):
             path = env.path(kind, row["vmid"])
@@ -79,6 +88,18 @@ def keep_guests(env: NodeEnv) -> None:
 def shape_of(text: str) -> str:
     """Makes tasks, and names with a number or a time, look alike."""
     return re.sub(rf"(?!\b({VM}|{CONTAINER})\b)\b\d+|(?<=[a-z])\d{{4,}}", "N", re.sub(r"/task/.*", "/task", text))
+
+
+def key_of(control: Control, path: str, before: list[Control]) -> object:
+    """Controls with the same key are pressed once. All tabs of a guest share its head, its menus and its questions."""
+    if control["href"]:
+        return shape_of(control["href"])
+    place = "".join(re.findall(r"^/guest/\d+", path)) if control["isShared"] else shape_of(path)
+    return place, shape_of(before[-1]["name"]) if control["inMenu"] else "", shape_of(control["title"] + control["name"])
+
+
+def is_removal(way: tuple[str, list[Control]]) -> bool:
+    return any(re.match("Delete|Remove|Turn into|Detach", control["name"]) for control in way[1])
 
 
 class Rights(unittest.TestCase):
@@ -111,26 +132,21 @@ class Rights(unittest.TestCase):
         seen, went, refused = set[object](), [], []
         while ways:
             # Deletions come last, because they remove the rows that have the other controls.
-            address, controls = min(ways, key=lambda way: bool(way[1]) and bool(re.match("Delete|Remove|Turn into|Detach",
-                                                                                         way[1][-1]["name"])))
+            address, controls = min(ways, key=is_removal)
             ways.remove((address, controls))
             result = self.press(address, controls)
             way = " > ".join([address, *(control["name"] for control in controls)])
             self.assertEqual(self.page.user(), user, f"{way} has ended the session")
             went += [way] if result["pressed"] else []
-            for text in result["refused"]:
-                refused.append(f"{way}: {text}")
-                print(refused[-1], file=sys.stderr, flush=True)
-            for control in result["controls"] if len(controls) < DEPTH_MAX else ():
-                guest = re.match(r"/guest/\d+|", result["path"] if result["path"].startswith("/guest/") else "")
-                place = (guest and guest[0]) if control["isShared"] else shape_of(result["path"])
-                opener = shape_of(controls[-1]["name"]) if control["inMenu"] else ""
-                key = shape_of(control["href"]) if control["href"] else (
-                    place, opener, shape_of(control["title"]), shape_of(control["name"]))
+            refused += [f"{way}: {text}" for text in result["refused"]]
+            print(way if result["pressed"] else f"{way} (gone)", *result["refused"], sep="\n    403 ", file=sys.stderr)
+            # A change ends a way. Only a start goes on, to the actions of a running guest.
+            has_ended = result["changes"] and not (controls and controls[0]["name"] == "Start" and len(controls) < 3)
+            for control in () if has_ended or len(controls) == DEPTH_MAX else result["controls"]:
+                key = key_of(control, result["path"], controls)
                 if key not in seen and not LEFT_OUT.search(control["href"] or result["path"]):
                     seen.add(key)
                     ways.append((control["href"], []) if control["href"] else (address, [*controls, control]))
-        print(f"{user}: {len(went)} ways", *went if os.environ.get("ATL_SHOTS") else (), sep="\n", file=sys.stderr)
         self.assertEqual(refused, [])
         self.assertEqual(self.page.errors(), [])
         return went

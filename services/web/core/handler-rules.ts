@@ -33,6 +33,7 @@ function reachesNode([name, value]: [string, unknown], params: Params): boolean 
     const added = toText(value)
         .split(',')
         .filter((part) => part && part !== SOME && !before.includes(part));
+    if (name === 'unprivileged') return added.includes('0');
     if (name === 'features') return added.some((part) => !/^nesting=|=0$/.test(part));
     return (
         /^(hostpci|usb|serial)\d/.test(name) &&
@@ -65,7 +66,7 @@ function creation(params: Params): Rule {
     return all(
         SPACE,
         settings(params),
-        params.unprivileged === '0' && ADMINISTRATOR,
+
         isOn(params['ha-managed']) && on('/', 'Sys.Console'),
         when('download pull', DOWNLOAD),
         when('pull', on('/nodes/{node}', 'Sys.AccessNetwork')),
@@ -73,8 +74,8 @@ function creation(params: Params): Rule {
 }
 
 /** An owner may share an object, with roles whose privileges (the fact `privs`) the owner has. */
-function sharing({ path = SOME, privs }: Params): Rule {
-    const isOpen = path === SOME;
+function sharing({ path, privs }: Params): Rule {
+    const isOpen = !path || path === SOME;
     const kinds = Object.keys(OWNERS).filter((kind) => isOpen || toText(path).startsWith(`/${kind}/`));
     const asOwner = (kind: string): Rule => ({
         path: isOpen ? `/${kind}/${SOME}` : '{path}',
@@ -149,8 +150,16 @@ export function expandPattern(pattern: string): RegExp {
 }
 
 const compiled = HANDLER_RULES.map(([pattern, rule]) => [expandPattern(pattern), rule] as const);
+/** The menu of a selection asks for each of its guests. */
+const byMethod = new Map<string, typeof compiled>();
 
 export function handlerRuleOf(method: string, params: Params): Rule {
-    const found = compiled.filter(([pattern]) => pattern.test(method));
-    return { and: found.map(([, rule]) => (typeof rule === 'function' ? rule(params) : rule)) };
+    if (!byMethod.has(method))
+        byMethod.set(
+            method,
+            compiled.filter(([pattern]) => pattern.test(method)),
+        );
+    return {
+        and: byMethod.get(method)!.map(([, rule]) => (typeof rule === 'function' ? rule(params) : rule)),
+    };
 }

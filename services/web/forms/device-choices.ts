@@ -1,5 +1,6 @@
 // What a node offers to a VM: processor models, machine types, and PCI and USB devices.
 import { call } from '../app/api';
+import { may } from '../app/rights';
 import type { Option } from '../core/choice';
 import { t } from '../texts/forms';
 
@@ -37,6 +38,7 @@ export async function machineTypes(node: string): Promise<Option[]> {
 }
 
 export async function pciDevices(node: string): Promise<Option[]> {
+    if (!may('GET /nodes/{node}/hardware/pci', { node })) return [];
     const devices = await call('GET /nodes/{node}/hardware/pci', { node });
     return devices.map(({ id = '', iommugroup = -1, ...device }) => ({
         value: id,
@@ -49,6 +51,7 @@ export async function pciDevices(node: string): Promise<Option[]> {
 
 /** Each device appears twice: as itself in any port, and as its port. */
 export async function usbDevices(node: string): Promise<Option[]> {
+    if (!may('GET /nodes/{node}/hardware/usb', { node })) return [];
     const devices = await call('GET /nodes/{node}/hardware/usb', { node });
     const options = devices
         .filter((device) => device.class !== USB_HUB)

@@ -86,6 +86,7 @@ test('users manage their own tokens, and no others', () => {
 test('the rules of handlers add to the contract', () => {
     const change = (params: Params) => lack('PUT /nodes/{node}/lxc/{vmid}/config', { vmid: 100, ...params });
     equal(change({ features: 'nesting=1,keyctl=1' }), 'Sys.Modify /');
+    equal([change({ unprivileged: '0' }), change({ unprivileged: '1' })], ['Sys.Modify /', '']);
     equal(change({ features: 'nesting=1,keyctl=1', before: { features: 'keyctl=1' } }), '');
     equal(
         ['none,media=cdrom', 'fast:8'].map((ide2) => lack(`PUT ${VM}/config`, { vmid: 100, ide2 })),

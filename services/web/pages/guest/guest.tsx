@@ -104,7 +104,8 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
     const tabs = tabLinks(guest, listed, tab);
     const Summary = findSite(currentSite)?.status === 'away' ? LastState : GuestSummary;
     const View = tab === 'summary' ? Summary : fitting.find(({ name }) => name === tab)?.view;
-    const Panel = guestPanels.get(query.value.get('action') ?? '');
+    // An action for one device or row belongs to the tab, which also has one that is called "move".
+    const Panel = query.value.has('for') ? undefined : guestPanels.get(query.value.get('action') ?? '');
     return (
         <>
             <GuestHead guest={guest} />
