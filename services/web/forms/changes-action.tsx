@@ -1,6 +1,8 @@
 // The entry "Changes" in the menu of a row, for the collections whose objects are in the record.
+import { lacks } from '../app/rights';
 import { isAtollAt } from '../app/sites';
 import { toText } from '../core/schema';
+import type { Method } from '../gen/api';
 import { lazy } from '../ui/lazy';
 import { t } from '../texts/places';
 import type { Row } from './data';
@@ -81,5 +83,8 @@ export function changesAction({ api, params }: SectionProps): RowAction[] {
             rule={api in RULE_OWNERS ? toText(row.id) : undefined}
         />
     );
-    return [{ name: 'changes', icon: 'history', label: t('changes'), view }];
+    // The list of users shows their tokens to more people than the record does.
+    const refusal = (row: Row) =>
+        pattern.startsWith('token/') ? lacks(`GET ${api}` as Method, { ...row, ...params }) : undefined;
+    return [{ name: 'changes', icon: 'history', label: t('changes'), view, refusal }];
 }
