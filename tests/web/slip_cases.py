@@ -127,11 +127,12 @@ class Slips(GuestCase):
         rest.post("/cluster/notifications/endpoints/webhook", name="the-chat-of-the-team", url="http://127.0.0.1/", method="post")
         self.addCleanup(rest.delete, "/cluster/notifications/endpoints/webhook/the-chat-of-the-team")
         page.go("/notifications/targets")
-        page.find("td button", "Send")
+        page.find("td", "Gets nothing")
         page.inspect("targets")
         self.assertFalse(page.run(OVERFLOWS))
         page.press("Actions for the-chat-of-the-team")
-        page.find("[role=menuitem]", "test")
+        page.find("[role=menuitem]", "Send a test")
+        page.find("[role=menuitem]", "Send warnings and errors here")
 
     def test_a_failed_download_names_its_cause(self) -> None:
         page = self.page

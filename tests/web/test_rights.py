@@ -164,7 +164,8 @@ class Rights(unittest.TestCase):
                          "^/create/ct.* > Create and start$")
 
     def test_the_script_notices_a_refusal(self) -> None:
-        self.log_in("auditor@pve")
+        self.env.rest.post("/access/users", userid="visitor@pve", password=PASSWORD)
+        self.log_in("visitor@pve")
         self.page.run("const button = document.querySelector('.top').appendChild(document.createElement('div'))"
                       ".appendChild(document.createElement('button')); button.innerText = 'Forbidden';"
                       "button.onclick = () => fetch('/api2/json/cluster/acme/plugins')")

@@ -63,21 +63,37 @@ function EditTarget({ row: { name, type } }: { row: Row }) {
     );
 }
 
-/** `rules` is undefined until they are read. */
-function targetState(rules: Row[] | undefined, taken: string[]): Column<Row> {
+/** Adds a rule for a target that none names. `rules` is undefined until they are read. */
+function sendHere(rules: Row[] | undefined, taken: string[]) {
+    const run = ({ name }: Row) => {
+        const { method, params } = ruleFor(String(name), taken);
+        void runChange(`${t('sendHere')} · ${name}`, request(method, params));
+    };
+    const isNamed = (row: Row) =>
+        rules?.some((rule) => !rule.disable && targetsOf(rule).includes(String(row.name))) ?? true;
+    return {
+        name: 'rule',
+        icon: 'plus',
+        label: t('sendHere'),
+        applies: (row: Row) => !row.disable && !isNamed(row),
+        refusal: lacks('POST /cluster/notifications/matchers'),
+        run,
+    } as const;
+}
+
+/** A phone has no room for the button, and finds it in the menu. */
+function targetState(action: ReturnType<typeof sendHere>): Column<Row> {
     const plain = stateColumn();
     const cell = (row: Row) => {
-        const name = String(row.name);
-        if (row.disable || !rules || rules.some((rule) => !rule.disable && targetsOf(rule).includes(name)))
-            return plain.cell(row);
-        const { method, params } = ruleFor(name, taken);
-        const add = () => void runChange(`${t('sendHere')} · ${name}`, request(method, params));
+        if (!action.applies(row)) return plain.cell(row);
         return (
             <div class="row">
                 <span class="warn">{t('noRule')}</span>
-                <Button refusal={lacks(method as Method)} onClick={add}>
-                    {t('sendHere')}
-                </Button>
+                <span class="desktop">
+                    <Button refusal={action.refusal} onClick={() => action.run(row)}>
+                        {action.label}
+                    </Button>
+                </span>
             </div>
         );
     };
@@ -124,7 +140,7 @@ function Targets() {
             columns={[
                 'name',
                 { title: t('type'), cell: ({ type }) => t.known(String(type)), minor: true },
-                targetState(rules, taken),
+                targetState(sendHere(rules, taken)),
                 'comment',
                 {
                     title: t('test'),
@@ -137,6 +153,7 @@ function Targets() {
                 },
             ]}
             actions={[
+                sendHere(rules, taken),
                 {
                     name: 'test',
                     icon: 'check',
