@@ -124,7 +124,8 @@ class Slips(GuestCase):
         page.find("[role=menuitem]", "Run now")
         page.open("/backups?q=twice")
         page.find("th", "Newest")
-        rest.post("/cluster/notifications/endpoints/webhook", name="the-chat-of-the-team", url="http://127.0.0.1/", method="post")
+        rest.post("/cluster/notifications/endpoints/webhook", name="the-chat-of-the-team", method="post",
+                  url="http://127.0.0.1/")
         self.addCleanup(rest.delete, "/cluster/notifications/endpoints/webhook/the-chat-of-the-team")
         page.go("/notifications/targets")
         page.find("td", "Gets nothing")

@@ -115,11 +115,9 @@ class Rights(unittest.TestCase):
         cls.page = Browser(cls.env.node.url)
         cls.addClassCleanup(cls.page.quit)
 
-    def log_in(self, user: str) -> None:
-        self.page.log_in(user, PASSWORD)
-        self.page.run(SCRIPT, PASSWORD)
-
     def press(self, address: str, controls: list[Control]) -> dict[str, Any]:
+        if not self.page.run("return 'pressControls' in window"):  # a control may load the page anew
+            self.page.run(SCRIPT, PASSWORD)
         result: dict[str, Any] = self.page.run("return pressControls(...arguments)", address, controls)
         if result["changes"]:
             keep_guests(self.env)
@@ -127,7 +125,7 @@ class Rights(unittest.TestCase):
 
     def press_all(self, user: str) -> list[str]:
         """Follows each link, and presses each control and those that it brings up. Returns the ways that it went."""
-        self.log_in(user)
+        self.page.log_in(user, PASSWORD)
         ways: list[tuple[str, list[Control]]] = [("/", []), ("/me", [])]
         seen, went, refused = set[object](), [], []
         while ways:
@@ -165,7 +163,7 @@ class Rights(unittest.TestCase):
 
     def test_the_script_notices_a_refusal(self) -> None:
         self.env.rest.post("/access/users", userid="visitor@pve", password=PASSWORD)
-        self.log_in("visitor@pve")
+        self.page.log_in("visitor@pve", PASSWORD)
         self.page.run("const button = document.querySelector('.top').appendChild(document.createElement('div'))"
                       ".appendChild(document.createElement('button')); button.innerText = 'Forbidden';"
                       "button.onclick = () => fetch('/api2/json/cluster/acme/plugins')")
