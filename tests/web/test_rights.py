@@ -13,6 +13,7 @@ from support.deploy import guests
 from support.namespaces import isolate
 from support.node import NodeEnv
 from support.paths import BUILD, TOP
+from support.rest import TaskError
 from support.wait import wait_for
 
 Control = dict[str, Any]
@@ -63,7 +64,7 @@ def is_idle(env: NodeEnv) -> bool:
     return all(task["type"].endswith("proxy") for task in tasks)
 
 
-def keep_guests(env: NodeEnv) -> None:
+def keep_guests(env: NodeEnv) -> bool:
     """Takes back what a control has done to the tenant's guests: there are a stopped VM and a stopped container."""
     rest, present = env.rest, set()
     wait_for("the end of the tasks", 60, lambda: is_idle(env), 0.1)
@@ -83,6 +84,7 @@ def keep_guests(env: NodeEnv) -> None:
                             scsi0="local:0.004,format=qcow2", ide2="none,media=cdrom"))
     if CONTAINER not in present:
         env.make_ct(CONTAINER, start=False, hostname="wiki", pool="shop")
+    return True
 
 
 def shape_of(text: str) -> str:
@@ -120,7 +122,8 @@ class Rights(unittest.TestCase):
             self.page.run(SCRIPT, PASSWORD)
         result: dict[str, Any] = self.page.run("return pressControls(...arguments)", address, controls)
         if result["changes"]:
-            keep_guests(self.env)
+            # An automatic snapshot that a form has turned on may lock a guest for a moment.
+            wait_for("the tenant's guests", 120, lambda: keep_guests(self.env), 0.5, ignore=(TaskError,))
         return result
 
     def press_all(self, user: str) -> list[str]:

@@ -15,7 +15,7 @@ const ADMINISTRATOR = on('/', 'Sys.Modify');
 const SPACE = onStorage('Datastore.AllocateSpace');
 const DOWNLOAD = on(`/storage/${SOME}`, 'Datastore.AllocateTemplate');
 const OF_THE_NODE = when(
-    'args hookscript affinity hugepages ivshmem dev parallel lock skiplock',
+    'args hookscript affinity hugepages keephugepages ivshmem dev parallel lock skiplock',
     ADMINISTRATOR,
 );
 const BACKUP = all(
