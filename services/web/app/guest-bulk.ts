@@ -7,7 +7,7 @@ import { outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { bulkRanToEnd, bulkStoppedGuest } from '../core/wording';
 import { request, requestAnswer } from './api';
 import { refusalFor } from './guest-actions';
-import { beginRun, endRun, type Run } from './guest-calls';
+import { beginRun, describeReplacement, endRun, type Run } from './guest-calls';
 import { currentSite, isLocal } from './site';
 import { followTask, waitForExit } from './tasks';
 
@@ -69,10 +69,11 @@ async function runAtSites(run: Run, guests: Guest[], { verb }: BulkAction): Prom
 /** Reports like runForGuests(). */
 export async function runOnServer(action: BulkAction, guests: Guest[]): Promise<Guest[]> {
     const run = beginRun(action.label, guests);
-    const privilege = action.verb === 'migrate' ? 'VM.Migrate' : 'VM.PowerMgmt';
+    const method = `POST /cluster/bulk-action/guest/${action.verb}` as const;
     const allowed: Guest[] = [];
     for (const item of guests) {
-        const error = refusalFor(item, privilege); // one such guest would fail the whole request
+        // One refused guest would fail the whole request.
+        const error = describeReplacement(item) ?? refusalFor(item, method);
         if (error) run.failures.push({ item, error });
         else allowed.push(item);
     }

@@ -43,7 +43,7 @@ export function FormInput({ form, name, advanced }: { form: FormState; name: str
         name,
         label: labelIn(form, name),
         field: fieldOf(form.fields, name)!,
-        value: values[name] ?? '',
+        value: form.typed[name] ?? values[name] ?? '',
         error: form.problem?.reasons[name],
         choices: form.choices[name] ?? (types.length > 0 ? types : undefined),
         suggestions: derive(spec.suggestions, values)?.[name],
@@ -192,7 +192,7 @@ function Result({ form: { answer, spec } }: { form: FormState }) {
     useEffect(() => void (answer && box.current?.scrollIntoView({ block: 'nearest' })), [answer]);
     return (
         <div aria-live="polite" ref={box}>
-            {answer && spec.result?.(answer.data)}
+            {answer && spec.result?.(answer.data, answer.params)}
         </div>
     );
 }
@@ -218,6 +218,18 @@ export function Form({ onClose, children, ...spec }: FormProps) {
         spec.onDone?.(...result);
     };
     const form = useForm({ ...spec, onDone });
+    if (spec.once && form.answer) {
+        return (
+            <form class="stack">
+                <div class="stack form-body">
+                    <Result form={form} />
+                </div>
+                <div class="buttons form-buttons">
+                    <Button onClick={onClose}>{common('close')}</Button>
+                </div>
+            </form>
+        );
+    }
     const [main, others] = arrange(form);
     return (
         <form class="stack" noValidate onSubmit={onSubmit(form)}>

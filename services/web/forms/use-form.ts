@@ -1,12 +1,14 @@
 // The state of a form: its values, the request that they make, and the result of sending it.
-import type { ComponentChildren } from 'preact';
+import { h, type ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, describeError, englishOf, failedFor, request } from '../app/api';
 import { refresh } from '../app/live';
+import { lacks } from '../app/rights';
 import { notifyDone, waitForTask } from '../app/tasks';
 import { changes, filled, opposite, overtaken, restoring } from '../core/form-request';
 import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
+import type { Method } from '../gen/api';
 import { ask, Cancelled, type Question } from '../ui/dialog';
 import type { NoteProps } from '../ui/note';
 import { notifyError } from '../ui/notices';
@@ -14,9 +16,9 @@ import { t as common } from '../texts/common';
 import { t } from '../texts/forms';
 import type { Choice } from './choices';
 import { noteChange, runChange, type Row } from './data';
-import { useDraft } from './draft';
+import { useDraft, type Draft } from './draft';
 import { findSlips } from './form-checks';
-import { contentOf, derive, inputsOf, type Derived } from './form-values';
+import { contentOf, convertSizes, derive, inputsOf, type Derived } from './form-values';
 import type { InputProps } from './input';
 import { labelOf, schemaOf } from './schema';
 
@@ -42,6 +44,8 @@ export interface FormSpec {
     verbFor?: (values: Values) => string;
     /** Parameters that the form sends but does not show. */
     fixed?: Record<string, string | number>;
+    /** What the permission of the method depends on beyond its parameters; see core/handler-rules.ts. */
+    facts?: Derived<Values>;
     /** Proposed values. */
     initial?: Derived<Values>;
     /** The values of the thing that the form edits. The form then sends only the changes. */
@@ -95,7 +99,9 @@ export interface FormSpec {
     /** Shows below the first inputs what their values would do. */
     preview?: (values: Values) => ComponentChildren;
     /** Shows the answer in the form, which then stays open. */
-    result?: (answer: unknown) => ComponentChildren;
+    result?: (answer: unknown, params: Values) => ComponentChildren;
+    /** The result has a secret that the server gives only once. It takes the place of the inputs and of the button. */
+    once?: boolean;
     /** Reports the node that the form has chosen, so that its owner can load the choices for it. */
     onNode?: (node: string) => void;
     onDone?: (answer: unknown, params: Values, values: Values) => void;
@@ -117,6 +123,8 @@ export interface FormState {
     values: Values;
     choices: Record<string, Choice[]>;
     params: Values;
+    /** The sizes that the user has typed with a unit. `values` has them in the unit of their parameter. */
+    typed: Values;
     /** The inputs that do not apply. */
     absent: string[];
     notes: FormNote[];
@@ -128,7 +136,7 @@ export interface FormState {
     busy: boolean;
     /** The address of the log of the task that the form started. */
     log?: string;
-    answer?: { data: unknown };
+    answer?: { data: unknown; params: Values };
     set: (name: string, value: string) => void;
     submit: () => Promise<void>;
     discard: () => void;
@@ -167,6 +175,30 @@ function send(spec: FormSpec, params: Values, values: Values = {}): Promise<unkn
     return request(spec.method, Object.fromEntries(entries));
 }
 
+/** The input has the user's value, and the note shows the other. */
+function overruledNotes(draft: Draft, seen: Values = {}): FormNote[] {
+    return draft.overruled.map((name) => ({
+        text: h(
+            'span',
+            { class: 'user-text' },
+            t('draftOverruled', { label: labelOf(name), value: seen[name] || t('notSet') }),
+        ),
+        cure: { label: t('keepMine'), run: () => draft.insist(name) },
+        blocks: true,
+        leads: true,
+    }));
+}
+
+/** Says why the user may not send these values. */
+function rightsNote(spec: FormSpec, params: Values, values: Values): FormNote | undefined {
+    const next = spec.followUp?.(values);
+    const facts = { ...derive(spec.facts, values), before: spec.current };
+    const text =
+        lacks(spec.method as Method, { ...params, ...facts }) ??
+        (next && lacks(next.method as Method, { ...next.params, ...facts }));
+    return text ? { text, blocks: true } : undefined;
+}
+
 /** Tells whether an edit changes anything. */
 export function hasChanges(spec: FormSpec, params: Values): boolean {
     return Object.keys(params).some((name) => name !== 'digest' && !Object.hasOwn(spec.fixed ?? {}, name));
@@ -175,11 +207,15 @@ export function hasChanges(spec: FormSpec, params: Values): boolean {
 async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<unknown> {
     const next = spec.followUp?.(values);
     if (!next) return send(spec, params, values);
-    if (hasChanges(spec, params)) await waitForTask(await send(spec, params, values));
+    const first = hasChanges(spec, params) ? await send(spec, params, values) : undefined;
+    await waitForTask(first);
     const second = request(next.method, next.params);
-    const done = !spec.current && spec.done?.(params);
+    const done = !spec.current && (spec.done?.(params) ?? (spec.once && spec.title));
     // The new entry exists now, so sending the form again could only fail.
-    return done ? second.catch((error) => notifyError(error, t('partlyDone', { done }))) : second;
+    const last = await (done
+        ? second.catch((error) => notifyError(error, t('partlyDone', { done })))
+        : second);
+    return spec.once ? first : last;
 }
 
 /** The undo carries the digest of the new state, so it fails if somebody has changed the thing since. */
@@ -263,10 +299,15 @@ export function useForm(spec: FormSpec): FormState {
     const { problem, failures, fail, forget } = useProblem();
     const [busy, setBusy] = useState(false);
     const [log, setLog] = useState<string>();
-    const [answer, setAnswer] = useState<{ data: unknown }>();
-    const { values, absent } = contentOf(spec, fields, current, draft.edits);
+    const [last, setAnswer] = useState<FormState['answer']>();
+    const { edits, typed } = convertSizes(draft.edits);
+    const { values, absent } = contentOf(spec, fields, current, edits);
     const params = paramsOf(spec, current, values);
     useEffect(() => spec.onNode?.(params.node ?? ''), [params.node]);
+
+    // The answer to a question holds only for the inputs that asked it.
+    const isStale = spec.method.startsWith('GET') && JSON.stringify(last?.params) !== JSON.stringify(params);
+    const answer = isStale ? undefined : last;
 
     const finish = async (data: unknown) => {
         const task = parseUpid(data);
@@ -280,7 +321,7 @@ export function useForm(spec: FormSpec): FormState {
             const [undo] = await Promise.all([undoOf(spec, digest ? undefined : seen, values), refresh()]);
             if (!spec.result) notifyDone(spec.title, { link, undo, warned }, spec.done?.(params));
         }
-        setAnswer({ data });
+        setAnswer({ data, params });
         if (shown.current) spec.onDone?.(data, params, values);
     };
     const submit = async () => {
@@ -315,8 +356,12 @@ export function useForm(spec: FormSpec): FormState {
         forget(name);
     };
     const choices = derive(spec.choices, values) ?? {};
-    const notes = (spec.notes?.(values, set) ?? []).filter((note): note is FormNote => Boolean(note));
+    const notes = [
+        ...(spec.notes?.(values, set) ?? []),
+        ...overruledNotes(draft, seen),
+        rightsNote(spec, params, values),
+    ].filter((note): note is FormNote => Boolean(note));
     const { discard, reset, restored } = draft;
     const content = { spec, fields, values, choices, params, absent, notes, restored };
-    return { ...content, problem, failures, busy, log, answer, set, submit, discard, reset };
+    return { ...content, typed, problem, failures, busy, log, answer, set, submit, discard, reset };
 }

@@ -2,11 +2,13 @@
 import { call, request } from '../../app/api';
 import { nameOfSaved, readDeletedGuests, type SavedGuest } from '../../app/deleted-guests';
 import { findGuest } from '../../app/resources';
+import { lacks } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
 import { isOn, toText } from '../../core/schema';
 import { formatValue } from '../../forms/answer';
 import type { Row } from '../../forms/data';
 import { Section, type RowAction } from '../../forms/section';
+import type { Method } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { previewedRemoval } from '../../ui/preview';
 import { t as files } from '../../texts/backup-files';
@@ -14,6 +16,7 @@ import { t } from '../../texts/backups';
 import { BackupFiles } from './backup-files';
 import { pruneStorage } from './backup-prune';
 import { BackupConfiguration, Restore } from './backup-restore';
+import { BackupState } from './backup-state';
 
 export const CONTENT = '/nodes/{node}/storage/{storage}/content';
 
@@ -23,28 +26,37 @@ export function nameOfBackup(row: Row): string {
     return t('backupOf', { vmid: toText(row.vmid), time: formatValue('ctime', row.ctime) });
 }
 
-export function BackupState({ row }: { row: Row }) {
-    const verified = (row.verification as Row | undefined)?.state;
-    const marks = [
-        isOn(row.former) && t('former'),
-        isOn(row.protected) && t('protected'),
-        row.encrypted && t('encrypted'),
-        verified === 'ok' && t('verified'),
-    ];
-    return (
-        <>
-            {marks.filter(Boolean).join(', ')} {verified === 'failed' && <b class="warn">{t('damaged')}</b>}
-        </>
-    );
-}
-
 /** `vmid` is the guest that a restore can replace; by default the one in the name of the backup. */
 export function backupActions(node: string, vmid?: number): RowAction[] {
-    // prettier-ignore
+    const refusal =
+        (method: Method) =>
+        ({ volid }: Row) =>
+            lacks(method, { node, volume: volid });
     return [
-        { name: 'restore', icon: 'restart', label: t('restore'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
-        { name: 'files', icon: 'find', label: files('files'), wide: true, view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
-        { name: 'configuration', icon: 'list', label: t('configuration'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
+        {
+            name: 'restore',
+            icon: 'restart',
+            label: t('restore'),
+            refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'),
+            view: (backup) => <Restore {...{ node, backup, vmid }} />,
+        },
+        {
+            name: 'files',
+            icon: 'find',
+            label: files('files'),
+            refusal: refusal('GET /nodes/{node}/storage/{storage}/file-restore/list'),
+            wide: true,
+            view: (backup) => (
+                <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} />
+            ),
+        },
+        {
+            name: 'configuration',
+            icon: 'list',
+            label: t('configuration'),
+            refusal: refusal('GET /nodes/{node}/vzdump/extractconfig'),
+            view: (backup) => <BackupConfiguration {...{ node, backup }} />,
+        },
     ];
 }
 
@@ -102,7 +114,12 @@ export function StorageBackups({ node, storage }: { node: string; storage: strin
             {...backupChanges(node)}
             actions={backupActions(node)}
         >
-            <Button onClick={() => pruneStorage(node, storage)}>{t('prune')}</Button>
+            <Button
+                refusal={lacks('DELETE /nodes/{node}/storage/{storage}/prunebackups', { node, storage })}
+                onClick={() => pruneStorage(node, storage)}
+            >
+                {t('prune')}
+            </Button>
         </Section>
     );
 }

@@ -3,6 +3,7 @@ import { call, request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
 import { parseFieldRule } from '../../core/matcher';
+import type { Params } from '../../core/request';
 import { splitList } from '../../core/schema';
 import { runChange, useFresh, type Row } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
@@ -10,6 +11,7 @@ import { closePanel } from '../../forms/panel';
 import { Section } from '../../forms/section';
 import { Subtabs } from '../../forms/subtabs';
 import { ChosenType, chosenType, TypeCards } from '../../forms/type-cards';
+import type { Method } from '../../gen/api';
 import { Button } from '../../ui/button';
 import { Loaded, type Column } from '../../ui/parts';
 import { t as forms } from '../../texts/forms';
@@ -29,7 +31,7 @@ import type { PlaceProps } from '../places';
 import { SettingsTabs } from './settings-tabs';
 
 const ENDPOINTS = '/cluster/notifications/endpoints';
-const NEEDS: [string, string] = ['/mapping/notifications', 'Mapping.Modify'];
+const TEST = 'POST /cluster/notifications/targets/{name}/test';
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 
 const readTargets = () => call('GET /cluster/notifications/targets', {});
@@ -61,21 +63,37 @@ function EditTarget({ row: { name, type } }: { row: Row }) {
     );
 }
 
-/** `rules` is undefined until they are read. */
-function targetState(rules: Row[] | undefined, taken: string[]): Column<Row> {
+/** Adds a rule for a target that none names. `rules` is undefined until they are read. */
+function sendHere(rules: Row[] | undefined, taken: string[]) {
+    const run = ({ name }: Row) => {
+        const { method, params } = ruleFor(String(name), taken);
+        void runChange(`${t('sendHere')} · ${name}`, request(method, params));
+    };
+    const isNamed = (row: Row) =>
+        rules?.some((rule) => !rule.disable && targetsOf(rule).includes(String(row.name))) ?? true;
+    return {
+        name: 'rule',
+        icon: 'plus',
+        label: t('sendHere'),
+        applies: (row: Row) => !row.disable && !isNamed(row),
+        refusal: lacks('POST /cluster/notifications/matchers'),
+        run,
+    } as const;
+}
+
+/** A phone has no room for the button, and finds it in the menu. */
+function targetState(action: ReturnType<typeof sendHere>): Column<Row> {
     const plain = stateColumn();
     const cell = (row: Row) => {
-        const name = String(row.name);
-        if (row.disable || !rules || rules.some((rule) => !rule.disable && targetsOf(rule).includes(name)))
-            return plain.cell(row);
-        const { method, params } = ruleFor(name, taken);
-        const add = () => void runChange(`${t('sendHere')} · ${name}`, request(method, params));
+        if (!action.applies(row)) return plain.cell(row);
         return (
             <div class="row">
                 <span class="warn">{t('noRule')}</span>
-                <Button refusal={lacks(...NEEDS)} onClick={add}>
-                    {t('sendHere')}
-                </Button>
+                <span class="desktop">
+                    <Button refusal={action.refusal} onClick={() => action.run(row)}>
+                        {action.label}
+                    </Button>
+                </span>
             </div>
         );
     };
@@ -90,6 +108,7 @@ function removalOf({ name: id, type }: Row, rules: Row[]) {
     const own = users.length === 1 && isOwn(users[0]) ? String(users[0].name) : undefined;
     return {
         ...(own && { lost: [forms('itsSettings'), t('losesRule', { name: own })] }),
+        calls: [`DELETE ${ENDPOINTS}/${type}/{name}` as Method, { name }] as [Method, Params],
         call: async () => {
             if (own) await call('DELETE /cluster/notifications/matchers/{name}', { name: own });
             return request(`DELETE ${ENDPOINTS}/${type}/{name}`, { name });
@@ -104,11 +123,7 @@ function Targets() {
     const [action, subject] = ['action', 'for'].map((name) => query.value.get(name) ?? '');
     const edited = action === 'change' && targets.find(({ name }) => name === subject);
     const newType = chosenType(targetTypes());
-    const test = (name: string) =>
-        void runChange(
-            `${t('test')} · ${name}`,
-            call('POST /cluster/notifications/targets/{name}/test', { name }),
-        );
+    const test = (name: string) => void runChange(`${t('test')} · ${name}`, call(TEST, { name }));
 
     return (
         <Section
@@ -116,7 +131,6 @@ function Targets() {
             title={t('targets')}
             api="/cluster/notifications/targets"
             id="name"
-            needs={NEEDS}
             chooser={!newType && <TypeCards groups={targetTypes()} />}
             addIntro={newType && <ChosenType type={newType} />}
             add={newType ? newTargetForm(newType, taken) : { method: `POST ${ENDPOINTS}/smtp` }}
@@ -126,11 +140,26 @@ function Targets() {
             columns={[
                 'name',
                 { title: t('type'), cell: ({ type }) => t.known(String(type)), minor: true },
-                targetState(rules, taken),
+                targetState(sendHere(rules, taken)),
                 'comment',
                 {
                     title: t('test'),
-                    cell: ({ name }) => <Button onClick={() => test(String(name))}>{t('test')}</Button>,
+                    cell: ({ name }) => (
+                        <Button refusal={lacks(TEST)} onClick={() => test(String(name))}>
+                            {t('test')}
+                        </Button>
+                    ),
+                    minor: true,
+                },
+            ]}
+            actions={[
+                sendHere(rules, taken),
+                {
+                    name: 'test',
+                    icon: 'check',
+                    label: t('test'),
+                    refusal: lacks(TEST),
+                    run: ({ name }) => test(String(name)),
                 },
             ]}
             remove={(row) => row.origin !== 'builtin' && removalOf(row, rules ?? [])}
@@ -190,7 +219,6 @@ function Matchers() {
             title={t('matchers')}
             api="/cluster/notifications/matchers"
             id="name"
-            needs={NEEDS}
             add={form}
             edit={(row) => ({ ...form, current: valuesOf(row) })}
             remove={({ origin }) => origin !== 'builtin' && {}}

@@ -2,12 +2,12 @@
 import { busyGuests } from '../../app/busy-guests';
 import { guestMenu } from '../../app/guest-actions';
 import { findGuest } from '../../app/resources';
-import { may, seesNodes } from '../../app/rights';
+import { lacksOn, seesNodes } from '../../app/rights';
 import { query } from '../../app/router';
 import { currentSite } from '../../app/site';
 import { findSite } from '../../app/sites';
 import { tasks } from '../../app/tasks';
-import { stateOf } from '../../core/resource';
+import { identityKey, stateOf } from '../../core/resource';
 import { isShutdown, outcomeOf } from '../../core/task';
 import { Split } from '../../forms/panel';
 import { Button } from '../../ui/button';
@@ -100,19 +100,24 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
         );
     }
     const fitting = guestTabs.filter(({ applies }) => applies?.(guest) ?? true);
-    const listed = fitting.filter(({ needs }) => !needs || may(`/vms/${vmid}`, needs));
+    const listed = fitting.filter(({ needs }) => !needs || !lacksOn(guest, needs));
     const tabs = tabLinks(guest, listed, tab);
     const Summary = findSite(currentSite)?.status === 'away' ? LastState : GuestSummary;
     const View = tab === 'summary' ? Summary : fitting.find(({ name }) => name === tab)?.view;
-    const Panel = guestPanels.get(query.value.get('action') ?? '');
+    // An action for one device or row belongs to the tab, which also has one that is called "move".
+    const Panel = query.value.has('for') ? undefined : guestPanels.get(query.value.get('action') ?? '');
     return (
         <>
             <GuestHead guest={guest} />
             <Tabs label={guest.name} tabs={tabs} />
             {guest.lock === 'import' && <ImportedNote kind="guest" />}
             <GuestLaunch guest={guest} />
-            <Split panel={Panel && <Panel key={guest.id} guest={guest} />}>
-                {View ? <View key={guest.id} guest={guest} /> : <Empty title={common('notFound')} />}
+            <Split panel={Panel && <Panel key={identityKey(guest)} guest={guest} />}>
+                {View ? (
+                    <View key={identityKey(guest)} guest={guest} />
+                ) : (
+                    <Empty title={common('notFound')} />
+                )}
             </Split>
         </>
     );

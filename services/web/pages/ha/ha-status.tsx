@@ -1,16 +1,19 @@
 // The state of high availability: the manager, and tables of the guests and the nodes.
+import { requestAnswer } from '../../app/api';
 import { say } from '../../app/messages';
 import { findGuest, resourcesOf } from '../../app/resources';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
+import { saySentence } from '../../app/sentences';
 import { isInMaintenance, type ClusterFacts } from '../../core/risks';
 import { managerIsSilent } from '../../core/wording';
 import { Answer } from '../../forms/answer';
 import { nodeNames } from '../../forms/choices';
-import { useFreshApi } from '../../forms/data';
+import { useFresh } from '../../forms/data';
 import { FormPanel } from '../../forms/form';
 import { closePanel, openPanel, Split } from '../../forms/panel';
 import { wordFor } from '../../forms/schema';
+import type { Method } from '../../gen/api';
 import type { IconName } from '../../ui/icon';
 import { Menu } from '../../ui/menu';
 import { Note } from '../../ui/note';
@@ -33,9 +36,8 @@ const OPERATIONS = {
     endMaintenance: ['play', 'DELETE /cluster/ha/nodes/{node}/maintenance'],
     disarm: ['stop', 'POST /cluster/ha/status/disarm-ha'],
     arm: ['check', 'POST /cluster/ha/status/arm-ha'],
-} satisfies Record<string, [IconName, string]>;
+} satisfies Record<string, [IconName, Method]>;
 
-const refusal = () => lacks('/', 'Sys.Console');
 const toneOf = (state = '') =>
     /^(error|fence|recovery)/.test(state) ? 'bad' : state === 'started' ? 'ok' : '';
 
@@ -56,7 +58,11 @@ function Guests({ rows }: { rows: Rows }) {
             minor: true,
         },
     ];
-    const add = { label: t('addGuest'), href: '/ha/resources?add=1', refusal: refusal() };
+    const add = {
+        label: t('addGuest'),
+        href: '/ha/resources?add=1',
+        refusal: lacks('POST /cluster/ha/resources'),
+    };
     return (
         <Card title={common('guests')}>
             {rows.length > 0 ? (
@@ -81,7 +87,12 @@ function Nodes({ rows }: { rows: Rows }) {
     const toggle = (node: string) => {
         const action = isInMaintenance(agentOf(node)) ? 'endMaintenance' : 'startMaintenance';
         const run = () => openPanel({ action, for: node });
-        const item = { icon: OPERATIONS[action][0], label: sections(action), refusal: refusal(), run };
+        const item = {
+            icon: OPERATIONS[action][0],
+            label: sections(action),
+            refusal: lacks(OPERATIONS[action][1], { node }),
+            run,
+        };
         return <Menu label={forms('actionsFor', { name: node })} items={() => [item]} />;
     };
     const watchdog = (node: string): string => {
@@ -114,7 +125,7 @@ function Manager({ rows }: { rows: Rows }) {
         offered.map((action) => ({
             icon: OPERATIONS[action][0],
             label: sections(action),
-            refusal: OPERATIONS[action][1].startsWith('GET') ? undefined : refusal(),
+            refusal: lacks(OPERATIONS[action][1]),
             run: () => openPanel({ action }),
         }));
     const isSilent = managerIsSilent(master?.status);
@@ -171,14 +182,22 @@ function OperationPanel({ name }: { name: Operation }) {
 }
 
 export function HaStatus() {
-    const status = useFreshApi<Rows>('GET /cluster/ha/status/current', { verbose: 1 }, REFRESH_MS);
+    const status = useFresh(
+        'status',
+        () => requestAnswer<Rows>('GET /cluster/ha/status/current', { verbose: 1 }),
+        REFRESH_MS,
+    );
     const action = query.value.get('action') ?? '';
     return (
         <Split panel={Object.hasOwn(OPERATIONS, action) && <OperationPanel name={action as Operation} />}>
             <div class="page">
                 <Loaded from={status}>
-                    {(rows) => (
+                    {({ data: rows, warnings = [] }) => (
                         <>
+                            {' '}
+                            {warnings.map((text) => (
+                                <Note key={text} text={saySentence(text)} />
+                            ))}{' '}
                             <Manager rows={rows} />
                             <Guests rows={rows.filter((row) => row.type === 'service')} />
                             <Nodes rows={rows} />

@@ -16,6 +16,7 @@ import { t as forms } from '../../texts/forms';
 import { t as gallery } from '../../texts/gallery';
 import { t as imports } from '../../texts/machine-import';
 import { t } from '../../texts/sections';
+import { formatBytes } from '../../words/format';
 import { DownloadPanel, PullPanel } from './storage-download';
 import { UploadPanel, type UploadTarget } from './storage-upload';
 
@@ -23,6 +24,12 @@ const CONTENT = '/nodes/{node}/storage/{storage}/content';
 const UPLOADED = ['iso', 'vztmpl', 'import'];
 
 const nameOf = (row: Row) => toText(row.volid).replace(/^[^:]*:(.*\/)?/, '');
+
+/** A container's folder has no size of its own. */
+function sizeOf(row: Row): string {
+    const bytes = Number(row.size || row.used || row['approximate-size'] || 0);
+    return bytes > 0 || row.format !== 'subvol' ? formatBytes(bytes) : '–';
+}
 
 function Transfer({ target }: { target: UploadTarget }) {
     const action = query.value.get('action');
@@ -32,6 +39,7 @@ function Transfer({ target }: { target: UploadTarget }) {
 }
 
 function ImportLink({ node, host }: { node: string; host: string }) {
+    if (!may('POST /nodes/{node}/qemu', { node })) return null;
     return (
         <a class="btn" href={`/create/import?${new URLSearchParams({ node, host })}`}>
             {imports('title')}
@@ -49,8 +57,8 @@ export function StorageContent(target: UploadTarget) {
         );
     }
     const uploads = UPLOADED.includes(content);
-    const refusal = lacks(`/storage/${storage}`, 'Datastore.AllocateTemplate');
-    const offline = lacks(`/nodes/${node}`, 'Sys.AccessNetwork');
+    const refusalOf = (way: 'upload' | 'download-url' | 'oci-registry-pull') =>
+        lacks(`POST /nodes/{node}/storage/{storage}/${way}`, { node, storage });
     const owner = {
         title: t('guest'),
         cell: (row: Row) => !!row.vmid && <a href={`/guest/${row.vmid}`}>{toText(row.vmid)}</a>,
@@ -73,7 +81,7 @@ export function StorageContent(target: UploadTarget) {
             read={() => call(`GET ${CONTENT}`, target)}
             columns={[
                 { title: labelOf('name'), cell: nameOf },
-                'size',
+                { title: labelOf('size'), cell: sizeOf },
                 'format',
                 ...(uploads ? [] : [owner]),
                 'ctime',
@@ -86,15 +94,15 @@ export function StorageContent(target: UploadTarget) {
         >
             {content === 'import' && <ImportLink node={node} host="-" />}
             {content === 'vztmpl' && (
-                <Button refusal={refusal ?? offline} onClick={() => openPanel({ action: 'pull' })}>
+                <Button
+                    refusal={refusalOf('oci-registry-pull')}
+                    onClick={() => openPanel({ action: 'pull' })}
+                >
                     {gallery('pull')}
                 </Button>
             )}
             {uploads && (
-                <Button
-                    refusal={refusal ?? (may('/', 'Sys.Modify') ? undefined : offline)}
-                    onClick={() => openPanel({ action: 'download' })}
-                >
+                <Button refusal={refusalOf('download-url')} onClick={() => openPanel({ action: 'download' })}>
                     {t('download')}
                 </Button>
             )}
@@ -102,7 +110,7 @@ export function StorageContent(target: UploadTarget) {
                 <Button
                     kind="main"
                     icon="upload"
-                    refusal={refusal}
+                    refusal={refusalOf('upload')}
                     onClick={() => openPanel({ action: 'upload' })}
                 >
                     {t('upload')}
