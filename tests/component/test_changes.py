@@ -133,9 +133,9 @@ class Changes(unittest.TestCase):
         self.assertEqual(json.loads(self.env.atoll("changes", "--object", "guest/110").stdout)[0], entry)
         self.assertIn("cores: 2 -> 3", self.env.atoll("changes", "--output", "table").stdout)
         self.assertIn("cores", self.env.atoll("changes", "show", entry["id"], "--output", "table").stdout)
-        self.env.atoll("changes", "undo", entry["id"])
+        self.env.atoll("changes", "entry", "undo", entry["id"])
         self.assertEqual(self.admin.get(f"{vm}/config")["cores"], 2)
-        self.assertIn("was changed again by root@pam", self.env.atoll("changes", "undo", older["id"], check=False).stderr)
+        self.assertIn("was changed again by root@pam", self.env.atoll("changes", "entry", "undo", older["id"], check=False).stderr)
 
     def test_a_tenant_reads_and_undoes_only_its_own(self) -> None:
         vm = self.make_vm(120, self.ann, pool="ann")
@@ -227,7 +227,7 @@ class Changes(unittest.TestCase):
                 self.undo(self.last("guest/130"))
                 self.assertEqual([row for row in admin.get(f"{vm}/pending") if "pending" in row or "delete" in row], [])
             admin.put(f"{vm}/config", delete="scsi0", defer="scsi0")
-            self.assertIn("needs a restart", self.env.atoll("changes", "undo", self.last("guest/130")["id"]).stderr)
+            self.assertIn("needs a restart", self.env.atoll("changes", "entry", "undo", self.last("guest/130")["id"]).stderr)
             admin.wait(admin.post(f"{vm}/status/stop"))
 
     def test_firewall_rules_and_containers_are_undone(self) -> None:
@@ -269,7 +269,7 @@ class Changes(unittest.TestCase):
         self.admin.delete(path)
         removal = self.changes(name, deleted=1)[0]
         self.assertEqual((removal["action"], removal["undoable"]), ("delete", 1))
-        self.env.atoll("changes", "undo", removal["id"])
+        self.env.atoll("changes", "entry", "undo", removal["id"])
         self.assertEqual(read(), before)
         self.assert_refused(removal, "was created again")
         self.assert_refused(edited, "was deleted")

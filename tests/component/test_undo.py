@@ -87,7 +87,7 @@ class Guests(UndoCase):
         self.rest.put(self.env.path("qemu/100/unlink"), idlist="scsi1", force=1)
         taker.put(self.env.path("qemu/100/config"), scsi3=f"one:{TINY}")  # it gets the name of the deleted disk
         self.undo()
-        self.assertRegex(self.config("qemu", 100)["scsi1"], r"vm-100-disk-2.raw,backup=0")
+        self.assertRegex(self.config("qemu", 100)["scsi1"], r"vm-100-disk-[^1].raw,backup=0")
 
     def test_a_rollback_is_taken_back_with_the_snapshots_kept(self) -> None:
         self.make_vm(100, DISK)

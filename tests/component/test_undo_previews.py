@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """A token with all privileges but Data.Destroy calls each method that has a preview. One undo then brings everything back."""
+import re
 import time
 import unittest
 from typing import Any
@@ -45,10 +46,12 @@ class Undone(test_previews.Generated):
         cls.script = cls.client("script@pve", ("/", "Administrator"))
 
     def snapshot_of_all(self) -> list[Any]:
-        """Each start writes a cloud-init drive anew."""
+        """Each start writes a cloud-init drive anew, and the number of an unused volume has no meaning."""
         things = {thing for thing in self.things() if thing[0] not in ("stop", "bin-entry") and "cloudinit" not in str(thing)}
-        return [things, {(kind, row["vmid"]): {**self.config(kind, row["vmid"]), "digest": "", "vmgenid": ""}
-                         for kind in ("qemu", "lxc") for row in self.rest.get(self.env.path(kind))}]
+        return [things, {(kind, row["vmid"], re.sub(r"^unused\d+", "unused", key),
+                          re.sub(r"(cloudinit.*),size=4M", r"\1", str(value)))
+                         for kind in ("qemu", "lxc") for row in self.rest.get(self.env.path(kind))
+                         for key, value in self.config(kind, row["vmid"]).items() if key not in ("digest", "vmgenid")}]
 
     def check_method(self, name: str) -> None:
         verb, path, params = self.prepare_call(name)

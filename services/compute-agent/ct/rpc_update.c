@@ -123,7 +123,9 @@ static void drop_volume(struct update_op *update_op, const char *volid, struct a
     update_op->pending_frees++;
     (void)atl_bus_call(
         compute->bus, &atl_rpc_bin_v1_Bin_Keep, &request.base,
-        &(const struct atl_call_options){.min_revision = written}, on_offered_to_bin,
+        &(const struct atl_call_options){.min_revision = written,
+                                         .action = atl_request_principal(update_op->request)->action},
+        on_offered_to_bin,
         atl_arena_copy(arena, &(struct dropped_volume){update_op, volid}, sizeof(struct dropped_volume)));
 }
 

@@ -62,6 +62,18 @@ static enum atl_code check_disk(const struct guest_undo *guest, const Atoll__Cha
     return ATL_OK;
 }
 
+/* A cloud-init drive is deleted with its setting, and has no data of its own. So the undo makes a new one. */
+static const char *renew_cloud_init(const struct guest_undo *guest,
+                                    const Atoll__Changes__V1__Difference *change)
+{
+    const char *volume = volume_in(guest, change->key, change->before);
+    if (volume == NULL || strstr(volume, "-cloudinit") == NULL ||
+        atl_text_is(volume, volume_in(guest, change->key, change->after)))
+        return NULL;
+    return atl_arena_format(guest->undo->arena, "%.*s:cloudinit%s", (int)strcspn(volume, ":"), volume,
+                            atl_text_ends(volume, ".raw") ? ",format=raw" : "");
+}
+
 static enum atl_code restore_setting(const struct guest_undo *guest,
                                      const Atoll__Changes__V1__Difference *change, struct atl_list *removed,
                                      struct atl_error *err)
@@ -72,9 +84,11 @@ static enum atl_code restore_setting(const struct guest_undo *guest,
             err, ATL_E_STATE, NULL,
             ATL_CODED("undo-setting-changed", "cannot undo the change: the setting '%s' was changed again"),
             change->key);
-    ATL_TRY(check_disk(guest, change, err));
+    const char *renewed = renew_cloud_init(guest, change);
+    if (renewed == NULL)
+        ATL_TRY(check_disk(guest, change, err));
     if (change->before != NULL)
-        config_undo_add(guest->undo, change->key, change->before);
+        config_undo_add(guest->undo, change->key, renewed ?: change->before);
     else
         atl_list_add(removed, change->key, guest->undo->arena);
     return ATL_OK;
