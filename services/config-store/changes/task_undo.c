@@ -45,7 +45,7 @@ static enum atl_code call_as_user(const struct atl_client *client, const struct 
                                   struct atl_error *err)
 {
     const struct undoing *op = client->link;
-    const auto nothing = pb_task_nothing();
+    auto nothing = pb_task_nothing();
     const void *output = NULL;
     ATL_TRY(call_store(op, &atl_rpc_changes_v1_Changes_Sign, &nothing.base, client->arena, &output, err));
 

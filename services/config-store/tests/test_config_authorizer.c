@@ -59,7 +59,7 @@ static const uint8_t *sign(const char *node, const uint8_t *secret, size_t *ret_
 static enum atl_code admit(const uint8_t *assertion, size_t size)
 {
     const struct atl_guard guard = atl_authorizer_guard(authorizer);
-    const Atoll__Cluster__V1__ListNodesRequest input = ATOLL__CLUSTER__V1__LIST_NODES_REQUEST__INIT;
+    Atoll__Cluster__V1__ListNodesRequest input = ATOLL__CLUSTER__V1__LIST_NODES_REQUEST__INIT;
     struct atl_principal principal = {.service = "api-gateway"};
     return guard.admit(guard.self, &atl_rpc_cluster_v1_Cluster_ListNodes, &input.base, assertion, size,
                        &arena, &principal, &err);
