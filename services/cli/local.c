@@ -285,7 +285,7 @@ static enum atl_code call_method(struct local *local, const struct atl_rpc *rpc,
 
     char action[ATL_ACTION_ID_SIZE];
     atl_action_begin(action);
-    options.action = is_change(choice.rpc) ? action : NULL;
+    options.action = is_change(choice.rpc) ? atl_current_action() ?: action : NULL;
     (void)atl_bus_call(route.bus, choice.rpc, input, &options, on_reply, &answer);
     (void)atl_loop_wait(local->loop, &answer.has_arrived, ATL_NO_TIMEOUT);
     record_change(local, choice.rpc, input, answer.code);

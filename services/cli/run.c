@@ -14,6 +14,7 @@
 #include "core/everyday.h"
 #include "core/link.h"
 #include "core/view.h"
+#include "io/current_task.h"
 #include "pure/base/text.h"
 #include "pure/codec/preview.h"
 
@@ -363,6 +364,11 @@ int cli_run(struct cli_args *args, const struct cli_commands *commands, struct a
     if (code != ATL_OK)
         return cli_report_error(&err, &errors);
     int exit_code = 0;
+    if (cli_is_batch(args)) { /* one undo takes all of it back */
+        char action[ATL_ACTION_ID_SIZE];
+        atl_action_begin(action);
+        atl_current_action_set(action);
+    }
     if (cli_is_batch(args))
         exit_code = cli_batch_run(args, commands, &transport, arena);
     else if (cli_names_resolve(args, &transport, arena, &err) != ATL_OK)

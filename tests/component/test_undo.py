@@ -69,8 +69,40 @@ class Guests(UndoCase):
 
         self.make_vm(101, DISK, start=1)
         wait_for_api("its status", 20, lambda: "running" in str(self.rest.get("/cluster/resources", type="vm")))
-        self.undo()
+        self.refused(500, "stops a running guest", self.rest.post, "/cluster/undo")
+        self.undo(yes=1)
         self.assertEqual(self.ids(), [101])
+
+    def test_a_guest_that_is_in_the_bin_again_returns_with_the_rules_that_name_it(self) -> None:
+        rules = self.env.path("qemu/101/firewall/rules")
+        self.make_vm(100, DISK)
+        self.make_vm(101, DISK)
+        self.delete("qemu", 100)
+        self.restore(self.rest.get("/cluster/bin")[0]["entry"])
+        self.undo()
+        self.undo()
+        self.assertEqual(self.ids(), [])
+
+        self.rest.post(rules, type="in", action="DROP", source="+sdn/guest-ipam-100")
+        self.delete("qemu", 100, purge=1)
+        self.assertEqual(self.rest.get(rules), [])
+        self.undo()
+        self.assertEqual([rule["source"] for rule in self.rest.get(rules)], ["+sdn/guest-ipam-100"])
+
+    def test_a_detached_disk_returns_after_the_restart(self) -> None:
+        self.make_vm(100, DISK, sata0=DISK, start=1)
+        before = self.state()
+        self.rest.put(self.env.path("qemu/100/config"), delete="sata0")
+        self.task("qemu/100/status/stop")
+        self.undo()
+        self.assertEqual(self.state(), before)
+
+        self.task("qemu/100/status/start")
+        self.rest.put(self.env.path("qemu/100/unlink"), idlist="sata0", force=1)
+        self.task("qemu/100/status/stop")
+        self.undo()  # the stop has moved the volume into the bin
+        self.undo()
+        self.assertEqual(self.state(), before)
 
     def test_a_disk_returns_into_its_slot_and_a_new_one_goes_into_the_bin(self) -> None:
         self.make_vm(100, DISK, scsi1=f"one:{TINY},backup=0")
@@ -159,7 +191,7 @@ class Guests(UndoCase):
 
         self.rest.put(self.env.path("qemu/100/config"), memory=64)
         other.put(self.env.path("qemu/100/config"), memory=48)
-        self.refused(500, "'memory' was changed again", self.rest.post, "/cluster/undo")
+        self.refused(500, "'memory' was changed again by other@pve!test", self.rest.post, "/cluster/undo")
         stranger = self.client("stranger@pve")
         self.refused(500, "may not read it", stranger.post, "/cluster/undo", id=change)
         self.refused(403, "Sys.Syslog", stranger.post, "/cluster/undo", user="other@pve!test")
@@ -184,7 +216,17 @@ class Guests(UndoCase):
         self.rest.wait(self.rest.post("/cluster/fleets/web/scale", count=1), 120)
         self.undo()
         self.assertCountEqual(members(), before)
+        time.sleep(1)  # the start of a task has only seconds
         self.rest.wait(self.rest.delete("/cluster/fleets/web"), 120)
+        wait_for_api("its task", 20, lambda: "fleetdelete" in str(self.rest.get("/cluster/tasks")))
+        self.refused(500, "fleet", self.rest.post, "/cluster/undo")
+
+    def test_one_command_for_several_guests_is_one_action(self) -> None:
+        for vmid in (100, 101):
+            self.make_vm(vmid, DISK)
+        self.atoll("delete", "100", "101", "--yes")
+        self.atoll("undo")
+        self.assertEqual(self.ids(), [])
 
 
 class Files(UndoCase):
@@ -216,6 +258,18 @@ class Files(UndoCase):
         self.rest.wait(self.rest.delete(self.env.path("storage/saved/content", backups[0])))
         finish_task(self.rest, self.rest.delete("/cluster/bin", all=1))
         self.assertNotIn(backups[0].split("/")[-1].split(".")[0], self.shell("ls /srv/saved/dump"))
+
+    def test_what_the_job_of_a_token_prunes_returns(self) -> None:
+        self.make_vm(100, DISK)
+        backup = self.save()
+        time.sleep(1)
+        script = self.client("nightly@pve", ("/", "Administrator"))
+        script.post("/cluster/backup", id="own", vmid="100", schedule="2200-01-01", storage="saved", **{"prune-backups": "keep-last=1"})
+        script.post("/cluster/backup/own/run")
+        wait_for_api("the pruning", 60, lambda: self.rest.get("/cluster/bin"))
+        self.wait_settled()
+        self.atoll("undo", "--user", "nightly@pve!test", "--since", "1h", "--yes")
+        self.assertIn(backup, self.volumes("saved"))
 
     def test_a_replaced_and_a_deleted_file_return(self) -> None:
         self.upload("old")
@@ -274,6 +328,30 @@ class Objects(UndoCase):
             self.refused(500, "part of the removal", self.rest.post, f"/cluster/changes/{permission}/undo")
             self.assertEqual("password of user/ann@pve does not return" in self.undo(), "users" in path)
             self.assertEqual(self.accounts(), before, path)
+
+    def test_aliases_sets_and_groups_of_the_firewall_return(self) -> None:
+        def objects() -> list[Any]:
+            lists = [*(f"{base}/{name}" for base in bases for name in ("aliases", "ipset")), "/cluster/firewall/groups"]
+            lists += [f"{base}/ipset/{row['name']}" for base in bases for row in self.rest.get(f"{base}/ipset")]
+            return [sorted(str({**row, "digest": ""}) for row in self.rest.get(path)) for path in lists]
+
+        self.make_vm(100, DISK)
+        bases = ("/cluster/firewall", self.env.path("qemu/100/firewall"))
+        calls = [("POST", "/cluster/firewall/groups", {"group": "web", "comment": "a"}), ("DELETE", "/cluster/firewall/groups/web", {})]
+        for base in bases:
+            calls += [("POST", f"{base}/aliases", {"name": "db", "cidr": "192.0.2.1", "comment": "a # b"}),
+                      ("PUT", f"{base}/aliases/db", {"cidr": "192.0.2.2"}), ("DELETE", f"{base}/aliases/db", {}),
+                      ("POST", f"{base}/ipset", {"name": "ops", "comment": "a"}),
+                      ("POST", f"{base}/ipset/ops", {"cidr": "192.0.2.0/24", "nomatch": 1, "comment": "b"}),
+                      ("POST", f"{base}/ipset", {"name": "ops", "rename": "ops", "comment": "c"}),
+                      ("DELETE", f"{base}/ipset/ops", {"force": 1})]
+        states = []
+        for verb, path, params in calls:
+            states.append(objects())
+            self.rest.call(verb, path, params)
+        for call in reversed(calls):
+            self.undo()
+            self.assertEqual(objects(), states.pop(), call)
 
     def test_all_that_a_token_has_done_is_taken_back(self) -> None:
         self.make_vm(100, DISK, name="web")

@@ -1,6 +1,8 @@
 /* The decisions of the bin; see bin.h. */
 #include "pure/guest/bin.h"
 
+#include <stdlib.h>
+
 #include "atoll/bin/v1/record.msg.h"
 #include "pure/base/array.h"
 #include "pure/base/map.h"
@@ -521,23 +523,37 @@ struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_p
     return chosen;
 }
 
+static int compare_ages(const void *a, const void *b)
+{
+    const struct atl_bin_entry *first = *(struct atl_bin_entry *const *)a;
+    const struct atl_bin_entry *second = *(struct atl_bin_entry *const *)b;
+    return ATL_COMPARE(first->record->time, second->record->time)
+               ?: atl_revision_compare(first->revision, second->revision);
+}
+
+/* A state holds the work since the rollback before it. Nothing tells how much that is for the oldest one. */
 struct atl_bin_entry *atl_bin_find_surplus_state(const struct atl_bin *bin, uint32_t vmid,
                                                  const char *identity)
 {
-    struct atl_bin_entry *oldest = NULL;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {};
+    struct atl_bin_entry **states = atl_arena_array(&arena, struct atl_bin_entry *, bin->count + 1);
     size_t count = 0;
-    for (struct atl_bin_entry *entry = bin->items; entry != NULL && entry < bin->items + bin->count;
-         entry++) {
-        const Atoll__Bin__V1__Record *record = entry->record;
-        if (record->snapshot == NULL || record->vmid != vmid || atl_bin_state_of(record) != ATL_BIN_KEPT ||
-            strcmp(record->identity ?: "", identity ?: "") != 0)
-            continue;
-        count++;
-        if (oldest == NULL || (ATL_COMPARE(record->time, oldest->record->time)
-                                   ?: atl_revision_compare(entry->revision, oldest->revision)) < 0)
-            oldest = entry;
+    for (size_t i = 0; i < bin->count; i++) {
+        const Atoll__Bin__V1__Record *record = bin->items[i].record;
+        if (record->snapshot != NULL && record->vmid == vmid && atl_bin_state_of(record) == ATL_BIN_KEPT &&
+            strcmp(record->identity ?: "", identity ?: "") == 0)
+            states[count++] = &bin->items[i];
     }
-    return count > ATL_BIN_STATES_MAX ? oldest : NULL;
+    if (count <= ATL_BIN_STATES_MAX)
+        return NULL;
+
+    qsort(states, count, sizeof *states, compare_ages);
+    size_t briefest = 1;
+    for (size_t i = 2; i < count - 1; i++)
+        if (states[i]->record->time - states[i - 1]->record->time <
+            states[briefest]->record->time - states[briefest - 1]->record->time)
+            briefest = i;
+    return states[briefest];
 }
 
 int64_t atl_bin_expiry(int64_t now, uint32_t days)

@@ -192,8 +192,8 @@ Atoll__Bin__V1__Record *atl_bin_split(Atoll__Bin__V1__Record *record, struct atl
  */
 struct atl_bin_entry *atl_bin_choose(const struct atl_bin *bin, struct atl_bin_place place);
 /*
- * Returns the guest's oldest state from before a rollback if it has more than ATL_BIN_STATES_MAX, or else
- * NULL. identity may be NULL.
+ * If the guest has more than ATL_BIN_STATES_MAX states from before rollbacks, returns the one in which it has
+ * spent the least time, but neither the oldest nor the newest. Otherwise returns NULL. identity may be NULL.
  */
 struct atl_bin_entry *atl_bin_find_surplus_state(const struct atl_bin *bin, uint32_t vmid,
                                                  const char *identity);

@@ -131,7 +131,7 @@ bool compute_backup_avoid_twins(struct atl_request *request, struct compute_nics
         if (conflict.ip_holder != 0 && !stays)
             atl_request_warn(request, "%s",
                              compute_nic_disconnect(nic, conflict, atl_request_arena(request)));
-        is_copy |= !stays && (conflict.mac_holder != 0 || conflict.ip_holder != 0);
+        is_copy |= !stays && conflict.ip_holder != 0;
     }
     return is_copy;
 }

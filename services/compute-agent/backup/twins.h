@@ -32,7 +32,7 @@ void compute_backup_search_twins(const struct compute_twin_search *search);
 /*
  * Takes the addresses that the search has found away from the restored interfaces, and warns. given: the
  * interfaces of the request, which stay as they are. keeps_all: the request has unique=0. Returns whether it
- * has taken an address away, so that the guest is a copy beside its original.
+ * has disconnected an interface, because the guest is a copy beside its original.
  */
 bool compute_backup_avoid_twins(struct atl_request *request, struct compute_nics searched,
                                 struct compute_nics restored, struct compute_nics given, bool keeps_all);

@@ -88,7 +88,7 @@ const char *compute_bin_compose_file(const struct compute_guest_task *guest,
                       : atl_bin_is_replaced(record) ? "the guest that has replaced it may have the volume"
                                                     : "the bin did not keep it");
     const char *disowned = compute_bin_disown_memory(text, guest->arena);
-    if (disowned != NULL && (lost.count + left_out.count > 0 || !is_as_deleted(guest, record, config))) {
+    if (disowned != NULL && (lost.count > 0 || !is_as_deleted(guest, record, config))) {
         atl_task_warn(guest->task,
                       "the saved memory no longer fits the VM. A rollback boots it instead; if it is "
                       "hibernated, unlock it and start it");

@@ -266,23 +266,23 @@ static void the_state_before_a_rollback_names_only_the_copies(void **)
         "unused1: one:vm-100-disk-7\n\n");
 }
 
-static void a_guest_keeps_its_three_newest_states(void **)
+static void a_guest_loses_its_briefest_state(void **)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_bin bin = {0};
     for (int i = 0; i < 6; i++) {
         auto record = pb_bin_record_new(&arena);
         record->vmid = 100;
-        record->time = i;
+        record->time = i < 3 ? i : 3600 + i; /* the guest has worked for an hour before the fourth entry */
         pb_bin_record_set_type(record, "qemu");
         atl_bin_set_state(record, ATL_BIN_KEPT);
         pb_bin_record_set_snapshot(record, i == 0 ? NULL : "old");
         pb_bin_record_set_identity(record, i == 1 ? "earlier" : "present");
         ATL_PUSH(&arena, &bin, (struct atl_bin_entry){.record = record});
     }
-    assert_ptr_equal(atl_bin_find_surplus_state(&bin, 100, "present"), &bin.items[2]);
+    assert_ptr_equal(atl_bin_find_surplus_state(&bin, 100, "present"), &bin.items[4]);
     assert_null(atl_bin_find_surplus_state(&bin, 101, "present"));
-    atl_bin_set_state(bin.items[2].record, ATL_BIN_REMOVING);
+    atl_bin_set_state(bin.items[4].record, ATL_BIN_REMOVING);
     assert_null(atl_bin_find_surplus_state(&bin, 100, "present"));
 }
 
@@ -303,7 +303,7 @@ int main(void)
         cmocka_unit_test(a_rule_that_went_with_the_guest_counts_for_the_own_deletion),
         cmocka_unit_test(a_guest_does_not_name_a_volume_that_was_not_kept),
         cmocka_unit_test(the_state_before_a_rollback_names_only_the_copies),
-        cmocka_unit_test(a_guest_keeps_its_three_newest_states),
+        cmocka_unit_test(a_guest_loses_its_briefest_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

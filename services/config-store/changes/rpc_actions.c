@@ -115,6 +115,38 @@ static enum atl_code answer_preview(struct actions_op *op)
     return atl_request_reply(op->request, &atl_preview_answer(&preview)->base);
 }
 
+/* The user may have meant a later call that the record lacks, such as a start. So an unnamed action stops no
+ * guest. */
+static enum atl_code check_stops_confirmed(const struct actions_op *op, const struct config_reversal *plan,
+                                           struct atl_error *err)
+{
+    for (size_t i = 0; !op->is_confirmed && op->selection.id == NULL && i < plan->steps.count; i++)
+        if (strcmp(plan->steps.items[i]->item.code, "stop") == 0)
+            return atl_fail(err, ATL_E_STATE, "yes",
+                            "the undo of the last action (%s) stops a running guest; --yes confirms it",
+                            plan->action->summary);
+    return ATL_OK;
+}
+
+/* These tasks leave no entry of their user, who may well mean one of them. */
+static enum atl_code check_is_last(const struct actions_op *op, const struct config_reversal *plan,
+                                   struct atl_error *err)
+{
+    static const char *const types[] = {"fleetdelete", "fleetmember", "kubedelete", "imgcopy", "download"};
+    size_t count = 0;
+    struct config_task_row *const *tasks = config_status_tasks(plan->status, &count);
+    for (size_t i = 0; !op->is_confirmed && op->selection.id == NULL && i < count &&
+                       tasks[i]->row.starttime > plan->action->time;
+         i++)
+        if (atl_text_is(tasks[i]->owner, op->selection.user) &&
+            ATL_TEXTS_HAVE(types, ATL_COUNT(types), tasks[i]->row.type))
+            return atl_fail(
+                err, ATL_E_STATE, "yes",
+                "an undo cannot take back the later task %s; --yes takes back the action before it (%.200s)",
+                tasks[i]->row.type, plan->action->summary);
+    return ATL_OK;
+}
+
 /* A single action is refused by the request already. */
 static enum atl_code start_undo(struct actions_op *op)
 {
@@ -124,8 +156,17 @@ static enum atl_code start_undo(struct actions_op *op)
     spec.n_action = op->selection.actions.count;
     spec.guard = op->guard != NULL ? atl_arena_copy(op->arena, op->guard, sizeof *op->guard) : NULL;
     if (spec.n_action == 1) {
-        ATL_TRY(make_plan(op, spec.action[0], &plan, op->arena, &op->error));
-        ATL_TRY(check_plan(op, &plan, &op->error));
+        const enum atl_code code = make_plan(op, spec.action[0], &plan, op->arena, &op->error);
+        if (code != ATL_OK && op->selection.id == NULL) {
+            const struct atl_error cause = op->error;
+            return atl_fail(&op->error, code, NULL,
+                            "%s; the action is %s (%.200s), and 'atoll undo ID' reaches the older ones of "
+                            "'atoll changes'",
+                            cause.text, spec.action[0]->id, spec.action[0]->summary);
+        }
+        ATL_TRY(code ?: check_plan(op, &plan, &op->error));
+        ATL_TRY(check_is_last(op, &plan, &op->error));
+        ATL_TRY(check_stops_confirmed(op, &plan, &op->error));
     }
     atl_task_reply(config_task_runner(op->changes->config), op->request,
                    (struct atl_task_start){.type = CONFIG_UNDO_TASK, .id = "", .spec = &spec.base});

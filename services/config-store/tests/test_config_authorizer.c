@@ -351,6 +351,11 @@ static enum atl_code expected(const struct kind *kind, const struct atl_rpc *rpc
     if (kind->token != NULL &&
         ((rpc->flags & ATL_R_NO_TOKEN) != 0 || strcmp(method, "PUT /access/password") == 0))
         return ATL_E_DENIED;
+    if (kind->token != NULL && /* these need Data.Destroy */
+        fnmatch("@(PUT */disks/wipedisk|DELETE "
+                "/nodes/{node}/@(disks/directory|disks/zfs|ceph/pool|ceph/fs)/{name})",
+                method, FNM_EXTMATCH) == 0)
+        return ATL_E_DENIED;
     bool listed = fnmatch(table[row][1], kind->role, FNM_EXTMATCH) == 0;
     return world || listed || strcmp(kind->role, "Administrator") == 0 ? ATL_OK : ATL_E_DENIED;
 }

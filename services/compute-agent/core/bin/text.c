@@ -116,22 +116,30 @@ char *compute_bin_disown_memory(const char *text, struct atl_arena *arena)
     return out.length < strlen(text) ? atl_arena_strdup(arena, out.data ?: "") : NULL;
 }
 
+static const char *find_stayed(const char *line, size_t length, const Atoll__Bin__V1__Record *record)
+{
+    for (size_t i = 0; i < record->n_stayed; i++)
+        if (atl_volid_named(line, length, record->stayed[i]))
+            return record->stayed[i];
+    return NULL;
+}
+
 char *compute_bin_leave_out_stayed(const char *text, const Atoll__Bin__V1__Record *record,
                                    struct atl_list *left_out, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {};
-    bool is_snapshot = false;
+    bool lacks_volume = false; /* the snapshot of this line */
     for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         const size_t length = (size_t)(atl_text_next_line(line) - line);
-        const char *stayed = NULL;
         if (line[0] == '[')
-            is_snapshot = compute_snapshots_is_snapshot(
-                &(struct atl_section){.name = atl_arena_strndup(arena, line + 1, strcspn(line + 1, "]\n"))});
-        for (size_t i = 0; is_snapshot && line[0] != '#' && i < record->n_stayed; i++)
-            stayed = atl_volid_named(line, length, record->stayed[i]) ? record->stayed[i] : stayed;
+            lacks_volume = compute_snapshots_is_snapshot(&(struct atl_section){
+                               .name = atl_arena_strndup(arena, line + 1, strcspn(line + 1, "]\n"))}) &&
+                           find_stayed(line, (size_t)((strstr(line, "\n[") ?: strchr(line, '\0')) - line),
+                                       record) != NULL;
+        const char *stayed = lacks_volume && line[0] != '#' ? find_stayed(line, length, record) : NULL;
         if (stayed != NULL)
             atl_list_add(left_out, stayed, arena);
-        else
+        else if (!lacks_volume || !atl_text_begins(line, "vmstate-digest"))
             atl_buf_add(&out, line, length);
     }
     return atl_arena_strdup(arena, out.data ?: "");

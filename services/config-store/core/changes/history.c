@@ -11,10 +11,12 @@
 
 constexpr int HISTORY_MIB_MAX = 8;
 
-/* A new object may have taken a name, and these kinds of objects name others. */
+/* A new object may have taken a name, a guest may be in the bin again, and permissions and groups name
+ * others. */
 static bool may_concern_any(const Atoll__Changes__V1__Entry *entry)
 {
     return strcmp(entry->action, "create") == 0 || atl_text_begins(entry->object, "permission/") ||
+           (atl_text_begins(entry->object, "bin/") && strcmp(entry->action, "delete") == 0) ||
            atl_text_begins(entry->object, "group/");
 }
 

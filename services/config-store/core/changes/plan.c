@@ -147,9 +147,10 @@ enum atl_code config_reversal_add_entry(struct config_reversal *plan, const stru
         step->item.after = describe_reversal(entry, plan->arena);
     if (atl_text_is(entry->part, CONFIG_PART_RULES))
         step->detail = entry->difference[0]->key;
-    ATL_TRY(effect->is_assumed ? config_undo_check_kind(stored, err)
-                               : config_undo_plan(&step->call, plan->tree, err));
-    return config_reversal_check_later(plan, effect, &step->call, err);
+    const enum atl_code planned = effect->is_assumed ? config_undo_check_kind(stored, err)
+                                                     : config_undo_plan(&step->call, plan->tree, err);
+    /* A later change is the better reason, because its error names the user and the change. */
+    return config_reversal_check_later(plan, effect, &step->call, err) ?: planned;
 }
 
 /* A rule that an earlier attempt has brought back may have another id. */
@@ -252,6 +253,8 @@ static enum atl_code plan_effect(struct config_reversal *plan, const struct conf
         drop_secrets(plan, effect);
     if (atl_text_is(entry->part, CONFIG_PART_RULES))
         return plan_rules(plan, effect, err);
+    if (config_reversal_is_firewall_object(entry))
+        return config_reversal_firewall_object(plan, effect, err);
     if (config_reversal_is_account(entry->object))
         return config_reversal_account(plan, effect, err);
     if (atl_text_begins(entry->object, "guest/") && entry->part == NULL)
@@ -277,6 +280,28 @@ static enum atl_code check_record(const struct config_reversal *plan, const stru
     return ATL_OK;
 }
 
+/* The deletion of a guest removes the rules of others that name it. The guest returns even if they cannot. */
+static void plan_rules_of_bystander(struct config_reversal *plan, const struct config_effect *effect)
+{
+    const Atoll__Changes__V1__Entry *entry = effect->stored->entry;
+    const size_t first = plan->steps.count;
+    struct atl_error cause = {};
+    if (!atl_text_is(entry->part, CONFIG_PART_RULES) ||
+        (atl_text_begins(entry->object, "guest/") &&
+         atl_map_get(&plan->effects.by_name, entry->object) != NULL) ||
+        config_reversal_is_in_bin(plan, entry->object))
+        return;
+    if (plan_rules(plan, effect, &cause) != ATL_OK) {
+        plan->steps.count = first;
+        atl_list_add(&plan->gone, atl_arena_format(plan->arena, "a firewall rule of %s", entry->object),
+                     plan->arena);
+    }
+    for (size_t i = first; i < plan->steps.count; i++) {
+        plan->steps.items[i]->is_optional = true;
+        plan->steps.items[i]->rank = CONFIG_RANK_LAST;
+    }
+}
+
 /* The guests of a fleet follow from its settings. */
 static enum atl_code plan_effects(struct config_reversal *plan, struct atl_error *err)
 {
@@ -294,8 +319,12 @@ static enum atl_code plan_effects(struct config_reversal *plan, struct atl_error
     }
 
     ATL_TRY(config_reversal_whole_guests(plan, &has_guests, err));
-    for (size_t i = 0; !has_guests && i < effects->count; i++)
-        ATL_TRY(plan_effect(plan, effects->items[i], err));
+    for (size_t i = 0; i < effects->count; i++) {
+        if (has_guests)
+            plan_rules_of_bystander(plan, effects->items[i]);
+        else
+            ATL_TRY(plan_effect(plan, effects->items[i], err));
+    }
     return ATL_OK;
 }
 

@@ -79,6 +79,8 @@ enum atl_code config_reversal_fail_for_later(const Atoll__Changes__V1__Entry *la
  * else. */
 enum atl_code config_reversal_whole_guests(struct config_reversal *plan, bool *ret_has_any,
                                            struct atl_error *err);
+/* True if the action has put this guest, such as "guest/100", or a state of it into the bin. */
+bool config_reversal_is_in_bin(const struct config_reversal *plan, const char *object);
 /* Plans the return of an entry of the bin that has a volume, backups or a file. */
 enum atl_code config_reversal_bin_entry(struct config_reversal *plan, const struct config_effect *effect,
                                         struct atl_error *err);
@@ -87,6 +89,11 @@ void config_reversal_pruned(struct config_reversal *plan, const struct config_ef
                             const char *storage);
 enum atl_code config_reversal_guest_settings(struct config_reversal *plan, const struct config_effect *effect,
                                              struct atl_error *err);
+
+/* plan_firewall.c. Plans an alias, an IP set or a security group, but no rules. */
+bool config_reversal_is_firewall_object(const Atoll__Changes__V1__Entry *entry);
+enum atl_code config_reversal_firewall_object(struct config_reversal *plan,
+                                              const struct config_effect *effect, struct atl_error *err);
 
 /* plan_accounts.c. Plans a user, token, group, role, pool or permission. */
 bool config_reversal_is_account(const char *object);

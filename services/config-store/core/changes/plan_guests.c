@@ -74,6 +74,9 @@ static struct config_step *add_restore(struct config_reversal *plan, const struc
     step->item.name = atl_bin_is_guest(record) ? atl_arena_format(plan->arena, "guest/%" PRIu32, record->vmid)
                       : record->n_volume > 1 ? atl_arena_format(plan->arena, "%s and %zu more", record->name,
                                                                 record->n_volume - 1)
+                      : record->n_store_snapshot > 1
+                          ? atl_arena_format(plan->arena, "%s and %zu more", record->store_snapshot[0],
+                                             record->n_store_snapshot - 1)
                       : record->n_store_snapshot > 0 ? record->store_snapshot[0]
                                                      : record->name;
     step->detail = record->id;
@@ -82,16 +85,44 @@ static struct config_step *add_restore(struct config_reversal *plan, const struc
     return step;
 }
 
+/*
+ * Returns the file of the entry in the bin. If its content has come back, and the undo of that has put it
+ * into the bin again, it has a newer entry. Sets *is_back if an undo of this action has brought that one
+ * back.
+ */
+static const char *follow_entry(const struct config_reversal *plan, const struct config_effect *effect,
+                                bool *is_back)
+{
+    const struct config_history *history = plan->history;
+    const Atoll__Changes__V1__Entry *first = history->entries.items[effect->first].stored->entry;
+    const char *path = first->object;
+    bool has_left = false;
+    for (size_t i = effect->first + 1;
+         effect->end == NULL && holds_guest(first) && i < history->entries.count; i++) {
+        const Atoll__Changes__V1__Entry *later = history->entries.items[i].stored->entry;
+        if (strcmp(later->object, path) == 0 && strcmp(later->action, "delete") == 0) {
+            has_left = config_entry_value(later, CONFIG_BIN_RETURNED) != NULL;
+            *is_back = has_left && atl_text_is(later->undoes, plan->action->id);
+        } else if (has_left && !*is_back && later->undoes != NULL && strcmp(later->action, "create") == 0 &&
+                   holds_guest(later) && strncmp(later->object, path, strcspn(path, "-") + 1) == 0) {
+            path = later->object;
+            has_left = false;
+        }
+    }
+    return path;
+}
+
 /* Adds the step that brings the entry back. *ret_step stays NULL if that is done already. */
 static enum atl_code plan_restore(struct config_reversal *plan, const struct config_effect *effect,
                                   struct config_step **ret_step, struct atl_error *err)
 {
-    const char *path = effect->stored->entry->object;
+    bool is_back = false;
+    const char *path = follow_entry(plan, effect, &is_back);
     const Atoll__Bin__V1__Record *record = read_record(plan, config_tree_get(plan->tree, path));
-    if (effect->is_void ||
+    if (effect->is_void || is_back ||
         (effect->end != NULL && config_entry_value(effect->end, CONFIG_BIN_RETURNED) != NULL))
         return ATL_OK;
-    if (record == NULL || effect->end != NULL)
+    if (record == NULL || effect->end != NULL || atl_bin_state_of(record) == ATL_BIN_REMOVING)
         return atl_fail(
             err, ATL_E_STATE, NULL,
             ATL_CODED("undo-left-bin",
@@ -227,11 +258,13 @@ static enum atl_code plan_guest_return(struct config_reversal *plan, const struc
     return check_guest_untouched(plan, effect, err);
 }
 
-static bool is_in_bin(const struct config_reversal *plan, uint32_t vmid)
+bool config_reversal_is_in_bin(const struct config_reversal *plan, const char *object)
 {
     for (size_t i = 0; i < plan->effects.count; i++) {
         const Atoll__Changes__V1__Entry *deposit = deposit_of(plan, plan->effects.items[i]);
-        if (deposit != NULL && holds_guest(deposit) && vmid_of(plan->effects.items[i]) == vmid)
+        if (deposit != NULL && holds_guest(deposit) &&
+            strcmp(atl_arena_format(plan->arena, "guest/%" PRIu32, vmid_of(plan->effects.items[i])),
+                   object) == 0)
             return true;
     }
     return false;
@@ -250,7 +283,7 @@ enum atl_code config_reversal_whole_guests(struct config_reversal *plan, bool *r
             ATL_TRY(plan_removal(plan, effect, err));
         else if (!is_guest || !effect->was_deleted)
             continue;
-        else if (!is_in_bin(plan, vmid_of(effect)))
+        else if (!config_reversal_is_in_bin(plan, effect->stored->entry->object))
             return atl_fail(err, ATL_E_STATE, NULL,
                             ATL_CODED("undo-for-good",
                                       "cannot undo the action: guest %" PRIu32 " did not go into the bin"),
@@ -313,6 +346,10 @@ static void plan_new_disk(struct config_reversal *plan, const struct config_effe
     const struct atl_rpc *const updates[] = {&atl_rpc_qemu_v1_Qemu_UpdateConfig,
                                              &atl_rpc_lxc_v1_Lxc_UpdateConfig};
     const struct config_file *file = config_tree_guest(plan->tree, vmid_of(effect));
+    const char *line = atl_arena_format(plan->arena, "%s: %s\n", change->key, volid);
+    if (file != NULL && atl_text_begins(change->key, "unused") && !effect->is_assumed &&
+        memmem(file->bytes, file->size, line, strlen(line)) == NULL)
+        return; /* it is attached again, and another volume may have the key */
     struct config_step *step = add_guest_call(plan, effect, updates, "goes-to-bin", CONFIG_RANK_DELETIONS);
     step->item.name = volid;
     step->needs_bin = step->is_optional = step->ends_plan = true;
@@ -348,7 +385,8 @@ enum atl_code config_reversal_guest_settings(struct config_reversal *plan, const
     Atoll__Changes__V1__Stored *left = config_reversal_narrow(
         plan, effect, atl_arena_array(plan->arena, Atoll__Changes__V1__Difference *, entry->n_difference + 1),
         0);
-    if (entry->task != NULL && strstr(entry->task, ":binrestore:") != NULL)
+    if (entry->task != NULL &&
+        (strstr(entry->task, ":binrestore:") != NULL || config_entry_applies_pending(entry)))
         left->entry->task = NULL;
     ATL_TRY(config_undo_check_task(left->entry->task, err));
     left->n_lost_volume = 0;
@@ -361,8 +399,8 @@ enum atl_code config_reversal_guest_settings(struct config_reversal *plan, const
     for (size_t i = 0; i < entry->n_difference; i++) {
         Atoll__Changes__V1__Difference *change = entry->difference[i];
         const char *volid = volume_in(plan, effect, change->key, change->after);
-        if (volid != NULL && !atl_list_has(&former, volid) && strstr(volid, "-cloudinit") == NULL &&
-            !has_changed_since(plan, effect, change->key))
+        if (volid != NULL && !config_entry_applies_pending(entry) && !atl_list_has(&former, volid) &&
+            strstr(volid, "-cloudinit") == NULL && !has_changed_since(plan, effect, change->key))
             plan_new_disk(plan, effect, change, volid);
         if (!atl_text_begins(change->key, "unused") &&
             (change->hidden || !atl_text_is(change->before, change->after)))

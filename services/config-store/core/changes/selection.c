@@ -31,8 +31,21 @@ void config_action_of(const Atoll__Changes__V1__Entry *entry, char ret_id[ATL_AC
 
 bool config_entry_is_of_person(const Atoll__Changes__V1__Entry *entry)
 {
-    return entry->user != NULL &&
-           (entry->call != NULL || atl_text_is(entry->via, "config-fs") || atl_text_is(entry->via, "cli"));
+    /* The run of a job that a token has started has no action, but what it prunes must return too. */
+    const bool is_prune_of_token = entry->user != NULL && strchr(entry->user, '!') != NULL &&
+                                   atl_text_begins(entry->object, "bin/") &&
+                                   atl_text_is(config_entry_value(entry, "type"), "backup");
+    return entry->user != NULL && (entry->call != NULL || is_prune_of_token ||
+                                   atl_text_is(entry->via, "config-fs") || atl_text_is(entry->via, "cli"));
+}
+
+bool config_entry_applies_pending(const Atoll__Changes__V1__Entry *entry)
+{
+    static const char *const verbs[] = {"start", "stop", "shutdown", "reboot"};
+    struct atl_upid task;
+    return entry->task != NULL && atl_text_begins(entry->object, "guest/") && strcmp(entry->action, "change") == 0 &&
+           atl_upid_from_text(entry->task, &task, NULL) == ATL_OK &&
+           ATL_TEXTS_HAVE(verbs, ATL_COUNT(verbs), atl_text_after(task.type, "qm") ?: atl_text_after(task.type, "vz") ?: "");
 }
 
 int64_t config_selection_read_since(const char *text, int64_t now)
@@ -66,9 +79,15 @@ static bool is_wanted(const struct config_selection *selection, const Atoll__Cha
     if (selection->id != NULL)
         return strcmp(selection->id, action) == 0;
     return atl_text_is(entry->user, selection->user) && config_entry_is_of_person(entry) &&
-           (entry->undoes == NULL || entry->redoes) && atl_map_get(&selection->undone, action) == NULL &&
+           !config_entry_applies_pending(entry) && (entry->undoes == NULL || entry->redoes) &&
+           atl_map_get(&selection->undone, action) == NULL &&
            (selection->sees_all || is_own(selection, entry)) &&
            (selection->since != 0 ? entry->time >= selection->since : selection->actions.count == 0);
+}
+
+static bool is_main(const char *object)
+{
+    return atl_text_begins(object, "guest/") || atl_text_begins(object, "user/");
 }
 
 /* The creation or the removal of an object says more about an action than the rows that follow from it. */
@@ -77,9 +96,12 @@ static void describe_action(Atoll__Changes__V1__Action *action, const Atoll__Cha
 {
     const bool is_bin = atl_text_begins(entry->object, "bin/");
     const bool is_edge = strcmp(entry->action, "change") != 0;
-    const bool has_edge = action->summary != NULL && (atl_text_begins(action->summary, "create ") ||
-                                                      atl_text_begins(action->summary, "delete "));
-    if (is_edge && !is_bin)
+    const bool has_edge = action->summary != NULL && !atl_text_begins(action->summary, "change ") &&
+                          strchr(action->summary, ':') == NULL;
+    const char *type = is_bin ? config_entry_value(entry, "type") : NULL;
+    const unsigned long vmid = is_bin ? strtoul(strchr(entry->object, '/') + 1, NULL, 10) : 0;
+    if (is_edge && !is_bin &&
+        (!has_edge || is_main(entry->object) || !is_main(strchr(action->summary, ' ') + 1)))
         action->summary = atl_arena_format(arena, "%s %s", entry->action, entry->object);
     else if (has_edge)
         return;
@@ -87,8 +109,9 @@ static void describe_action(Atoll__Changes__V1__Action *action, const Atoll__Cha
         action->summary =
             atl_arena_format(arena, "change %s: %s", entry->object, config_change_summary(entry, arena));
     else if (config_entry_value(entry, "snapshot") != NULL)
-        action->summary =
-            atl_arena_format(arena, "roll guest/%lu back", strtoul(strchr(entry->object, '/') + 1, NULL, 10));
+        action->summary = atl_arena_format(arena, "roll guest/%lu back", vmid);
+    else if (strcmp(entry->action, "create") == 0 && (atl_text_is(type, "qemu") || atl_text_is(type, "lxc")))
+        action->summary = atl_arena_format(arena, "replace guest/%lu", vmid);
     else if (action->summary == NULL)
         action->summary = atl_arena_format(arena, "%s %s",
                                            strcmp(entry->action, "create") == 0 ? "move into the bin:"

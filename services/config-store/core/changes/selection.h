@@ -12,6 +12,8 @@ constexpr int CONFIG_ACTIONS_MAX = 1000; /* of one undo */
 void config_action_of(const Atoll__Changes__V1__Entry *entry, char ret_id[ATL_ACTION_ID_SIZE]);
 /* Returns false for what services do by themselves, also if they do it in a user's name. */
 bool config_entry_is_of_person(const Atoll__Changes__V1__Entry *entry);
+/* True if a start or a stop has made the entry. It only completes a change that has an entry of its own. */
+bool config_entry_applies_pending(const Atoll__Changes__V1__Entry *entry);
 
 struct config_selection {
     /* The caller sets these. The texts are borrowed. */

@@ -23,6 +23,8 @@ struct config_undo {
     struct atl_list named; /* other objects that the call names; new ones must not have taken their names */
 };
 
+/* Returns the REST method with this verb and route, or NULL. */
+const struct atl_rpc *config_undo_method_at(enum atl_verb verb, const char *route);
 /* Checks what the entry alone tells. Errors: ATL_E_STATE, with the reason. */
 enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Stored *stored, struct atl_error *err);
 /*

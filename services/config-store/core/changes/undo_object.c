@@ -86,7 +86,7 @@ static const char *route_of_object(const struct config_undo *undo, const char *r
     return NULL;
 }
 
-static const struct atl_rpc *method_at(enum atl_verb verb, const char *route)
+const struct atl_rpc *config_undo_method_at(enum atl_verb verb, const char *route)
 {
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
         for (const struct atl_rpc *rpc = (*service)->rpcs; rpc < (*service)->rpcs + (*service)->count; rpc++)
@@ -98,9 +98,10 @@ static const struct atl_rpc *method_at(enum atl_verb verb, const char *route)
 static const struct atl_rpc *reversing_method(const char *action, const char *route, struct atl_arena *arena)
 {
     if (strcmp(action, "delete") != 0)
-        return method_at(strcmp(action, "create") == 0 ? ATL_DELETE : ATL_PUT, route);
-    return method_at(ATL_POST, route)
-               ?: method_at(ATL_POST, atl_arena_strndup(arena, route, (size_t)(strrchr(route, '/') - route)));
+        return config_undo_method_at(strcmp(action, "create") == 0 ? ATL_DELETE : ATL_PUT, route);
+    return config_undo_method_at(ATL_POST, route)
+               ?: config_undo_method_at(
+                      ATL_POST, atl_arena_strndup(arena, route, (size_t)(strrchr(route, '/') - route)));
 }
 
 enum atl_code config_undo_plan_object(struct config_undo *undo, const struct config_tree *tree,
