@@ -90,8 +90,9 @@ class Guests(UndoCase):
         self.assertEqual([rule["source"] for rule in self.rest.get(rules)], ["+sdn/guest-ipam-100"])
 
     def test_a_detached_disk_returns_after_the_restart(self) -> None:
-        self.make_vm(100, DISK, sata0=DISK, start=1)
+        self.make_vm(100, DISK, sata0=DISK)
         before = self.state()
+        self.task("qemu/100/status/start")
         self.rest.put(self.env.path("qemu/100/config"), delete="sata0")
         self.task("qemu/100/status/stop")
         self.undo()

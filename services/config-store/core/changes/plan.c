@@ -5,6 +5,7 @@
 
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "core/changes/sheets.h"
+#include "core/changes/visibility.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 
@@ -280,6 +281,19 @@ static enum atl_code check_record(const struct config_reversal *plan, const stru
     return ATL_OK;
 }
 
+/* True if another guest has the id of one that the action has deleted. */
+static bool has_lost_id(const struct config_reversal *plan)
+{
+    for (size_t i = 0; i < plan->effects.count; i++) {
+        const struct config_effect *effect = plan->effects.items[i];
+        const Atoll__Changes__V1__Entry *entry = effect->stored->entry;
+        if (atl_text_begins(entry->object, "guest/") && strcmp(entry->action, "delete") == 0 &&
+            !effect->is_assumed && config_changes_guest_file(plan->tree, entry->object) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* The deletion of a guest removes the rules of others that name it. The guest returns even if they cannot. */
 static void plan_rules_of_bystander(struct config_reversal *plan, const struct config_effect *effect)
 {
@@ -291,7 +305,8 @@ static void plan_rules_of_bystander(struct config_reversal *plan, const struct c
          atl_map_get(&plan->effects.by_name, entry->object) != NULL) ||
         config_reversal_is_in_bin(plan, entry->object))
         return;
-    if (plan_rules(plan, effect, &cause) != ATL_OK) {
+    effect->stored->entry->task = NULL;
+    if (has_lost_id(plan) || plan_rules(plan, effect, &cause) != ATL_OK) {
         plan->steps.count = first;
         atl_list_add(&plan->gone, atl_arena_format(plan->arena, "a firewall rule of %s", entry->object),
                      plan->arena);

@@ -80,7 +80,7 @@ static struct config_step *add_restore(struct config_reversal *plan, const struc
                       : record->n_store_snapshot > 0 ? record->store_snapshot[0]
                                                      : record->name;
     step->detail = record->id;
-    step->ends_plan = atl_bin_is_volume(record);
+    step->ends_plan = atl_bin_is_volume(record) || atl_bin_is_guest(record);
     config_undo_add(&step->call, "entry", record->id);
     return step;
 }
