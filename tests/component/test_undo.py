@@ -101,7 +101,6 @@ class Guests(UndoCase):
         self.task("qemu/100/status/start")
         self.rest.put(self.env.path("qemu/100/unlink"), idlist="sata0", force=1)
         self.task("qemu/100/status/stop")
-        self.undo()  # the stop has moved the volume into the bin
         self.undo()
         self.assertEqual(self.state(), before)
 

@@ -100,6 +100,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.bin": (COMPUTE + "bin/", COMPUTE + "core/bin/", COMPUTE + "guest/", STORAGE + "drivers/", STORAGE + "volumes/",
                       "common/pure/guest/bin.", "common/tree/bin.", "services/cli/bin.c"),
     "component.changes": CHANGES,
+    "component.undo": (*CHANGES, COMPUTE + "bin/", COMPUTE + "operation/", STORAGE + "drivers/bin", "common/pure/base/action."),
+    "component.undo_previews": CHANGES,
     "testbed.all_backups": (STORAGE + "backup/rpc_inventory.c", COMPUTE + "bin/rpc_bring_back.c"),
     "testbed.guest_identity": (CONFIG + "core/tree/guest_identities.", CONFIG + "methods/rpc_store.c",
                                COMPUTE + "replica/sync.c"),
