@@ -13,7 +13,7 @@ atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_cr
   tools/zeros.c drivers/luns.c
   tools/folder_copy.c tools/folder_copy_data.c tools/folder_tar.c tools/run.c tools/source.c
   LIBS storage_agent_core atl_block_digest atl_extract atl_failed_logs atl_pbs atl_io Threads::Threads)
-atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c content/rpc_scan.c
+atl_service(storage-agent main.c storage.c bin_use.c job.c push.c rpc_config.c content/rpc_scan.c
   content/rpc_node.c content/rpc_snippet.c content/rpc_upload.c content/rpc_copy.c content/rpc_stream.c
   content/meter.c content/stream.c content/task_copy.c content/task_export.c content/task_import.c content/task_native.c
   transfer/copy_job.c transfer/rpc_import.c volumes/rpc_move.c transfer/wire.c transfer/streams.c transfer/pump.c

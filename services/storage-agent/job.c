@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "backup/server.h"
+#include "bin_use.h"
 #include "core/chain.h"
 #include "core/lun.h"
 #include "core/secrets.h"

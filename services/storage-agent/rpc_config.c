@@ -380,6 +380,17 @@ static bool hides_volumes(const Atoll__Storage__V1__Config *old, const Atoll__St
                            changes_text(old->namespace_, new->namespace_));
 }
 
+/* With saferemove, a deletion skips the bin. */
+static enum atl_code check_saferemove(struct storage_job *job, const struct storage_definition *storage,
+                                      const Atoll__Storage__V1__UpdateRequest *update)
+{
+    if (update->config == NULL || !update->config->saferemove || storage_settings(storage)->saferemove)
+        return ATL_OK;
+    return atl_authorizer_require_destroy(job->agent->authorizer, atl_request_principal(job->request),
+                                          atl_arena_format(&job->arena, "/storage/%s", storage->id),
+                                          "saferemove", &job->err);
+}
+
 void storage_rpc_update(struct storage_agent *agent, struct atl_request *request,
                         const Atoll__Storage__V1__UpdateRequest *update)
 {
@@ -395,13 +406,8 @@ void storage_rpc_update(struct storage_agent *agent, struct atl_request *request
         job->code = is_server(storage->type_name) || is_esxi(storage->type_name)
                         ? check_server_change(job, storage, update)
                         : check_folders(job, storage->type_name, storage, update->config, update->delete_);
-    if (job->code == ATL_OK && storage != NULL && update->config != NULL && update->config->saferemove &&
-        !storage_settings(storage)->saferemove)
-        job->code = atl_authorizer_require_destroy(agent->authorizer, atl_request_principal(request),
-                                                   atl_arena_format(&job->arena, "/storage/%s", storage->id),
-                                                   "saferemove", &job->err);
     if (job->code == ATL_OK && storage != NULL)
-        job->code = storage_check_backup_jobs(job, storage, update);
+        job->code = check_saferemove(job, storage, update) ?: storage_check_backup_jobs(job, storage, update);
     if (job->code == ATL_OK && storage != NULL && is_plugin_with_password(job, storage))
         job->code = check_server_change(job, storage, update);
     if (job->code == ATL_OK && storage != NULL && is_server(storage->type_name)) {

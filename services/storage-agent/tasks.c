@@ -11,6 +11,7 @@
 #include "atoll/storage/v1/job.pb-c.h"
 #include "backup/listing.h"
 #include "backup/server.h"
+#include "bin_use.h"
 #include "content/volume_tasks.h"
 #include "disks/disks.h"
 #include "drivers/bin.h"

@@ -135,7 +135,8 @@ class Changes(unittest.TestCase):
         self.assertIn("cores", self.env.atoll("changes", "show", entry["id"], "--output", "table").stdout)
         self.env.atoll("changes", "entry", "undo", entry["id"])
         self.assertEqual(self.admin.get(f"{vm}/config")["cores"], 2)
-        self.assertIn("was changed again by root@pam", self.env.atoll("changes", "entry", "undo", older["id"], check=False).stderr)
+        self.assertIn("was changed again by root@pam",
+                      self.env.atoll("changes", "entry", "undo", older["id"], check=False).stderr)
 
     def test_a_tenant_reads_and_undoes_only_its_own(self) -> None:
         vm = self.make_vm(120, self.ann, pool="ann")

@@ -208,7 +208,8 @@ class Guests(UndoCase):
 
     def test_the_members_of_a_fleet_return(self) -> None:
         def members() -> list[tuple[int, str]]:
-            return [(row["vmid"], self.identity("qemu-server", row["vmid"])) for row in self.rest.get("/cluster/fleets/web/members")]
+            return [(row["vmid"], self.identity("qemu-server", row["vmid"]))
+                    for row in self.rest.get("/cluster/fleets/web/members")]
 
         self.make_vm(100, DISK)
         self.rest.wait(self.rest.post("/cluster/fleets", fleet="web", count=3, **{"from": 100, "ready-after": 0}), 120)
@@ -264,7 +265,8 @@ class Files(UndoCase):
         backup = self.save()
         time.sleep(1)
         script = self.client("nightly@pve", ("/", "Administrator"))
-        script.post("/cluster/backup", id="own", vmid="100", schedule="2200-01-01", storage="saved", **{"prune-backups": "keep-last=1"})
+        script.post("/cluster/backup", id="own", vmid="100", schedule="2200-01-01", storage="saved",
+                    **{"prune-backups": "keep-last=1"})
         script.post("/cluster/backup/own/run")
         wait_for_api("the pruning", 60, lambda: self.rest.get("/cluster/bin"))
         self.wait_settled()
@@ -307,7 +309,8 @@ class Files(UndoCase):
 
 class Objects(UndoCase):
     def accounts(self) -> list[Any]:
-        users = [{key: row.get(key) for key in ("userid", "email", "enable", "groups")} for row in self.rest.get("/access/users")]
+        users = [{key: row.get(key) for key in ("userid", "email", "enable", "groups")}
+                 for row in self.rest.get("/access/users")]
         return [users, *(json.dumps(self.rest.get(path), sort_keys=True) for path in (
             "/access/groups", "/access/roles", "/access/acl", "/pools", "/cluster/ha/rules")),
             {row["storage"]: {**row, "digest": ""} for row in self.rest.get("/storage")}]
@@ -337,7 +340,8 @@ class Objects(UndoCase):
 
         self.make_vm(100, DISK)
         bases = ("/cluster/firewall", self.env.path("qemu/100/firewall"))
-        calls = [("POST", "/cluster/firewall/groups", {"group": "web", "comment": "a"}), ("DELETE", "/cluster/firewall/groups/web", {})]
+        calls = [("POST", "/cluster/firewall/groups", {"group": "web", "comment": "a"}),
+                 ("DELETE", "/cluster/firewall/groups/web", {})]
         for base in bases:
             calls += [("POST", f"{base}/aliases", {"name": "db", "cidr": "192.0.2.1", "comment": "a # b"}),
                       ("PUT", f"{base}/aliases/db", {"cidr": "192.0.2.2"}), ("DELETE", f"{base}/aliases/db", {}),
@@ -374,7 +378,8 @@ class Objects(UndoCase):
         words = ("undo", "--user", "script@pve!test", "--since", "1h")
         self.assertIn("11 actions", self.atoll(*words, code=1))
         preview = json.loads(self.atoll(*words, "--preview"))
-        self.assertEqual([item["code"] for item in preview["changes"] if item["code"].startswith("action")], ["action"] * 11, preview)
+        self.assertEqual([item["code"] for item in preview["changes"] if item["code"].startswith("action")],
+                         ["action"] * 11, preview)
         self.atoll(*words, "--yes", "--preview-digest", preview["digest"])
         self.assertEqual([self.state(), self.accounts()], before)
         self.assertEqual((self.read(100), self.volumes("saved")), ({5}, [backup]))

@@ -518,10 +518,8 @@ static Atoll__Bin__V1__Record *begin_dropped(struct compute_guest_task *guest,
         if (drop->snapshot == NULL)
             return record;
         record->identity = compute_guest_identity(guest);
-        const char *sections = strstr(guest->file.bytes, "\n[");
         pb_bin_record_set_former(record, (const uint8_t *)guest->file.bytes,
-                                 sections != NULL ? (size_t)(sections + 1 - guest->file.bytes)
-                                                  : guest->file.size);
+                                 compute_bin_section_length(guest->file.bytes));
         pb_bin_record_set_changed(record, drop->changed, drop->changed_count);
         return record;
     }

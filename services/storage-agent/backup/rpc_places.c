@@ -7,10 +7,10 @@
 #include "backup/listing.h"
 #include "backup/rights.h"
 #include "backup/server.h"
+#include "bin_use.h"
 #include "bus/handlers.h"
 #include "drivers/bin_files.h"
 #include "drivers/pbs.h"
-#include "volumes/bin.h"
 
 constexpr int LOG_MAX = 4 << 20;
 

@@ -4,12 +4,12 @@
 #include "atoll/storage/v1/prune.msg.h"
 #include "backup/listing.h"
 #include "backup/rights.h"
+#include "bin_use.h"
 #include "bus/handlers.h"
 #include "drivers/bin_files.h"
 #include "pure/base/text.h"
 #include "pure/codec/codec.h"
 #include "task/preview.h"
-#include "volumes/bin.h"
 
 static const char *retention_of(struct storage_job *job)
 {

@@ -8,6 +8,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "backup/listing.h"
 #include "backup/rights.h"
+#include "bin_use.h"
 #include "bus/handlers.h"
 #include "content/alias.h"
 #include "content/volume_tasks.h"
@@ -18,7 +19,6 @@
 #include "remains/remains.h"
 #include "storage.h"
 #include "task/preview.h"
-#include "volumes/bin.h"
 #include "worker/worker.h"
 
 static const char *const space_any[] = {"Datastore.Audit", "Datastore.AllocateSpace", NULL};

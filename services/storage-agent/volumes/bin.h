@@ -18,8 +18,6 @@ void storage_rpc_overwrite(struct storage_agent *agent, struct atl_request *requ
 void storage_rpc_restore_files(struct storage_agent *agent, struct atl_request *request,
                                const Atoll__Bin__V1__RestoreRequest *in);
 atl_task_fn storage_task_restore_files;
-struct storage_bin_deletion storage_task_deletion(struct atl_task *task, const struct storage_target *target,
-                                                  uint32_t days);
 /*
  * Makes room for a new file with this name: the present one goes into the bin, if the bin keeps it.
  * uploader: NULL if the user may replace the files of others. Errors: ATL_E_DENIED.
@@ -34,7 +32,5 @@ struct storage_bin_keeper *storage_bin_keeper_new(struct storage_agent *agent);
 void storage_bin_keeper_free(struct storage_bin_keeper **keeper);
 /* Returns the entries, borrowed until the next round of the loop. */
 const struct atl_bin *storage_bin_keeper_entries(struct storage_bin_keeper *keeper);
-/* Lists the backups on the job's storage that are in the bin, in the job's arena. Call it in the loop. */
-struct atl_list storage_job_hidden_backups(struct storage_job *job);
 
 #endif

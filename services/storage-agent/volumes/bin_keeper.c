@@ -44,15 +44,6 @@ const struct atl_bin *storage_bin_keeper_entries(struct storage_bin_keeper *keep
     return &keeper->bin;
 }
 
-struct atl_list storage_job_hidden_backups(struct storage_job *job)
-{
-    struct atl_list hidden = atl_bin_list_backups(storage_bin_keeper_entries(job->agent->bin_keeper),
-                                                  job->storage->id, job->agent->node, &job->arena);
-    for (size_t i = 0; i < hidden.count; i++)
-        hidden.items[i] = atl_arena_strdup(&job->arena, hidden.items[i]);
-    return hidden;
-}
-
 static bool has_left(const struct storage_agent *agent, const char *node)
 {
     const struct atl_directory *directory = agent->program->directory;

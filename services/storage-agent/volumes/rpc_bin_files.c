@@ -1,14 +1,8 @@
 /* Restores the entries of the bin that have backups or a file, and moves a replaced file into the bin. */
 #include "atoll/storage/v1/job.msg.h"
+#include "bin_use.h"
 #include "tools/source.h"
 #include "volumes/bin.h"
-
-struct storage_bin_deletion storage_task_deletion(struct atl_task *task, const struct storage_target *target,
-                                                  uint32_t days)
-{
-    return (struct storage_bin_deletion){
-        .storage = target->storage, .driver = target->driver, .days = days, .task = atl_task_upid(task)};
-}
 
 /* Other users create their guests from the present file, so replacing it is a deletion. */
 enum atl_code storage_task_displace_file(struct atl_task *task, const struct storage_bin_deletion *deletion,

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "core/guest/snapshots.h"
 #include "core/vm/config.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
@@ -124,6 +123,21 @@ static const char *find_stayed(const char *line, size_t length, const Atoll__Bin
     return NULL;
 }
 
+size_t compute_bin_section_length(const char *text)
+{
+    const char *end = atl_text_next_line(text);
+    while (*end != '\0' && *end != '[')
+        end = atl_text_next_line(end);
+    return (size_t)(end - text);
+}
+
+static bool is_snapshot_with_stayed(const char *header, const Atoll__Bin__V1__Record *record,
+                                    struct atl_arena *arena)
+{
+    return atl_guest_section_is_snapshot(atl_arena_strndup(arena, header + 1, strcspn(header + 1, "]\n"))) &&
+           find_stayed(header, compute_bin_section_length(header), record) != NULL;
+}
+
 char *compute_bin_leave_out_stayed(const char *text, const Atoll__Bin__V1__Record *record,
                                    struct atl_list *left_out, struct atl_arena *arena)
 {
@@ -132,10 +146,7 @@ char *compute_bin_leave_out_stayed(const char *text, const Atoll__Bin__V1__Recor
     for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         const size_t length = (size_t)(atl_text_next_line(line) - line);
         if (line[0] == '[')
-            lacks_volume = compute_snapshots_is_snapshot(&(struct atl_section){
-                               .name = atl_arena_strndup(arena, line + 1, strcspn(line + 1, "]\n"))}) &&
-                           find_stayed(line, (size_t)((strstr(line, "\n[") ?: strchr(line, '\0')) - line),
-                                       record) != NULL;
+            lacks_volume = is_snapshot_with_stayed(line, record, arena);
         const char *stayed = lacks_volume && line[0] != '#' ? find_stayed(line, length, record) : NULL;
         if (stayed != NULL)
             atl_list_add(left_out, stayed, arena);

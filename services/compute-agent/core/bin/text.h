@@ -25,6 +25,8 @@ char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *
  * Without its digest, Atoll does not resume it. Returns NULL if the text has no such memory.
  */
 char *compute_bin_disown_memory(const char *text, struct atl_arena *arena);
+/* Returns the length of the text up to the header of the next section. */
+size_t compute_bin_section_length(const char *text);
 /*
  * Takes the volumes that have stayed with the restored guest out of the snapshots of the former one, because
  * the restore has deleted their snapshots. Adds these volumes to `left_out`.
