@@ -92,7 +92,7 @@ enum atl_code cli_preview_bind(struct cli_args *args, const struct cli_transport
     struct atl_param *params = atl_arena_array(arena, struct atl_param, args->count + 1);
     memcpy(params, args->params, args->count * sizeof *params);
     params[args->count] = (struct atl_param){atl_preview_field.name, "1"};
-    /* The call itself reports an error. Some parameters have no preview, and an older node has no digest. */
+    /* The call itself reports an error, and some of its parameters have no preview. */
     if (transport->call(transport->self, rpc, params, args->count + 1, &json, &(struct atl_errors){},
                         &(struct atl_error){}) != ATL_OK)
         return ATL_OK;

@@ -14,7 +14,7 @@ constexpr int ATL_ACTION_TAG_SIZE = 2 * ATL_ACTION_ID_SIZE;
 
 struct atl_action {
     char id[ATL_ACTION_ID_SIZE];
-    char undone[ATL_ACTION_ID_SIZE]; /* empty: it is no undo */
+    char undone[ATL_ACTION_ID_SIZE]; /* empty unless it is an undo */
     bool is_redo;
 };
 
@@ -22,7 +22,7 @@ struct atl_action {
 void atl_action_make_id(int64_t now, uint32_t random, char ret_id[ATL_ACTION_ID_SIZE]);
 int64_t atl_action_time(const char *id);
 
-/* Returns false for NULL, and for any text that is no tag. */
+/* Returns false for NULL, and for an invalid tag. */
 bool atl_action_from_tag(const char *tag, struct atl_action *ret_action);
 void atl_action_to_tag(const struct atl_action *action, char ret_tag[ATL_ACTION_TAG_SIZE]);
 

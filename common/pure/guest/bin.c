@@ -313,7 +313,7 @@ enum atl_bin_access atl_bin_access_of(const Atoll__Bin__V1__Record *record, stru
     if (is_owner(record, subject, &arena) || atl_bin_find_lost_rule(record, subject, &arena, &lost_rule))
         return ATL_BIN_OWNED;
 
-    /* Whoever was promised the bin can use it. The restore checks the rights that the deletion has needed. */
+    /* The user who has deleted it may bring it back. The restore checks the rights of that deletion. */
     const char *deleter = atl_bin_deleter(record, &arena);
     const bool has_deleted =
         deleter != NULL && atl_upid_owned_by(deleter, subject->separate ? subject->token : subject->user);
