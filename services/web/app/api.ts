@@ -29,7 +29,7 @@ export class ApiError extends Error {
     readonly status: number;
     /** The reasons by parameter name. */
     readonly fields: Record<string, string>;
-    /** The words of the header Atoll-Error: a code such as NOT_FOUND, and for some errors a reason. */
+    /** The words of the header Atoll-Error, such as NOT_FOUND and a reason, and the codes of the error's texts. */
     readonly codes: string[];
     /** The server's own words, for a search on the web. The message and the reasons are translated. */
     readonly english: string;
@@ -64,7 +64,7 @@ export class TaskError extends Error {
 /** Tells the cause of a failed request or task. The wording of its message may change. */
 export function failedFor(
     error: unknown,
-    code: 'ABORTED' | 'NOT_FOUND' | 'locks-out' | 'wrong-password',
+    code: 'ABORTED' | 'NOT_FOUND' | 'locks-out' | 'preview-changed' | 'wrong-password',
 ): error is Error {
     return (error instanceof ApiError || error instanceof TaskError) && error.codes.includes(code);
 }
@@ -74,6 +74,8 @@ export interface RequestOptions {
     site?: string;
     signal?: AbortSignal;
     headers?: Record<string, string>;
+    /** Names the thing for a second question. It throws if another thing has taken its place. */
+    subject?: () => { label: string; name: string };
 }
 
 export interface Answer<T> {
@@ -86,8 +88,7 @@ export interface Answer<T> {
     codes?: Record<string, Coded>;
 }
 
-/** Like request(), but returns the whole answer, with "total" and the other keys beside "data". */
-export async function requestAnswer<T>(method: string, params: Params = {}, options: RequestOptions = {}) {
+async function send<T>(method: string, params: Params, options: RequestOptions): Promise<Answer<T>> {
     const site = options.site ?? siteOfMethod(method, currentSite);
     const { verb, url, body } = encodeRequest(method, params, site);
     const used = session.peek();
@@ -109,7 +110,30 @@ export async function requestAnswer<T>(method: string, params: Params = {}, opti
     if (response.ok) return { ...answer, warnings: answer.warnings?.map(say) };
     if (response.status === 401 && session.peek() === used && !isReplacingTicket.peek()) session.value = null;
     const message = answer.message?.trim() || response.statusText || `HTTP ${response.status}`;
-    throw new ApiError(response.status, message, answer.errors, response.headers.get('atoll-error') ?? '');
+    const codes = [
+        response.headers.get('atoll-error'),
+        ...Object.values(answer.codes ?? {}).map(({ code }) => code),
+    ];
+    throw new ApiError(response.status, message, answer.errors, codes.join(' '));
+}
+
+/**
+ * Like request(), but returns the whole answer, with "total" and the other keys beside "data". If a confirmed call
+ * would no longer do what its preview said, it asks the user again.
+ */
+export async function requestAnswer<T>(
+    method: string,
+    params: Params = {},
+    options: RequestOptions = {},
+): Promise<Answer<T>> {
+    try {
+        return await send<T>(method, params, options);
+    } catch (error) {
+        if (!failedFor(error, 'preview-changed')) throw error;
+        const agreed = await (await import('../ui/preview')).askAgain(method, params, options);
+        if (!agreed) throw error;
+        return requestAnswer(method, { ...params, ...agreed }, options);
+    }
 }
 
 /** Calls a method and returns its data: request<Status>('GET /nodes/{node}/status', { node }). Throws ApiError. */

@@ -48,9 +48,17 @@ export async function requestGuest<T = unknown>(
     params: Params = {},
 ) {
     const { site, node, type, vmid } = guest;
-    const replacement = describeReplacement(guest);
-    if (replacement) throw new Error(replacement);
-    return request<T>(`${verb} /nodes/{node}/${type}/{vmid}${below}`, { node, vmid, ...params }, { site });
+    const subject = () => {
+        const replacement = describeReplacement(guest);
+        if (replacement) throw new Error(replacement);
+        return { label: nameGuests([guest]), name: guest.name };
+    };
+    subject();
+    return request<T>(
+        `${verb} /nodes/{node}/${type}/{vmid}${below}`,
+        { node, vmid, ...params },
+        { site, subject },
+    );
 }
 
 export function nameGuests(guests: Guest[]): string {

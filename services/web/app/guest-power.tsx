@@ -25,29 +25,36 @@ function bulkActionOf(verb: Power, guests: Guest[]): Pick<BulkAction, 'verb' | '
     return verb === 'suspend' && guests.every(({ type }) => type === 'qemu') ? { verb } : undefined;
 }
 
+interface Agreed {
+    guests: Guest[];
+    /** Binds the call for a guest to its preview. */
+    paramsOf?: (guest: Guest) => Params;
+}
+
 /** Resolves to the guests that the user has agreed to. */
-async function askFor(verb: Power, guests: Guest[]): Promise<Guest[]> {
-    if (verb === 'start' || verb === 'resume') return guests;
+async function askFor(verb: Power, guests: Guest[]): Promise<Agreed> {
+    if (verb === 'start' || verb === 'resume') return { guests };
     const title = (named: Guest[]) => t('question', { label: t(verb), guests: nameGuests(named) });
     const words = { verb: t(verb), text: t(`${verb}Loss`) };
     // An owner may delete a guest that is off.
     const checked = verb === 'stop' || verb === 'shutdown' ? guests.filter(({ owner }) => owner) : [];
     if (checked.length === 0) {
         const fields = <GuestNames guests={guests} />;
-        return (await confirm({ ...words, title: title(guests), fields })) ? guests : [];
+        return { guests: (await confirm({ ...words, title: title(guests), fields })) ? guests : [] };
     }
     const { askForGuests } = await import('../ui/guests-question');
     const call = (guest: Guest, params: Params) => requestGuest(guest, 'POST', `/status/${verb}`, params);
-    return (await askForGuests(guests, { ...words, title, call, checked }))?.guests ?? [];
+    return (await askForGuests(guests, { ...words, title, call, checked })) ?? { guests: [] };
 }
 
 export async function setPower(verb: Power, selected: Guest[]): Promise<void> {
-    const guests = await askFor(verb, selected);
+    const { guests, paramsOf } = await askFor(verb, selected);
     if (guests.length === 0) return;
     if (verb === 'stop') noteOverruled(guests);
     const label = t(verb);
     const undo = verb === 'suspend' ? (done: Guest[]) => void setPower('resume', done) : undefined;
-    const bulk = guests.length > 1 && bulkActionOf(verb, guests);
+    // A task for many guests takes no digests.
+    const bulk = guests.length > 1 && !paramsOf && bulkActionOf(verb, guests);
     const [command, params] = CALLS[verb] ?? [verb, {}];
     if (bulk) await runOnServer({ label, undo, ...bulk }, guests);
     else
@@ -55,12 +62,10 @@ export async function setPower(verb: Power, selected: Guest[]): Promise<void> {
             label,
             guests,
             (guest) =>
-                requestGuest(
-                    guest,
-                    'POST',
-                    `/status/${command}`,
-                    verb === 'stop' && isLimitedAt(guest.site) ? {} : params,
-                ),
+                requestGuest(guest, 'POST', `/status/${command}`, {
+                    ...(verb === 'stop' && isLimitedAt(guest.site) ? {} : params),
+                    ...paramsOf?.(guest),
+                }),
             undo,
         );
 }

@@ -221,8 +221,10 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
         const answer = await ask({ ...question, ...own, ...preview });
         if (!answer) return;
         const force = answer.has('force') ? { force: true } : {};
+        const digest = { 'preview-digest': answer.get('preview-digest') ?? undefined };
         closePanel();
-        const answered = own?.call?.() ?? request(method, { ...addressOf(section, row), ...force });
+        const answered =
+            own?.call?.() ?? request(method, { ...addressOf(section, row), ...force, ...digest });
         const done = own?.verb ? undefined : t('deleted', { name });
         await runChange(`${own?.verb ?? common('delete')} · ${name}`, answered, undefined, done);
     };

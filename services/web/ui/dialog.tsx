@@ -24,6 +24,10 @@ export interface Question {
     refusals?: string[];
     /** The positions of the previewed calls that these refusals belong to. */
     refused?: number[];
+    /** The digests of the previews, in the order of their calls. */
+    digests?: (string | undefined)[];
+    /** Gets the question as the user has seen it. */
+    onAgree?: (question: Question) => void;
     recoverable?: string[];
     changes?: string[];
     /** Folds the lists `lost`, `recoverable` and `changes` behind these summaries. */
@@ -100,6 +104,7 @@ export function DialogHost() {
     };
     const submit = (event: Event) => {
         event.preventDefault();
+        question.onAgree?.(question);
         finish(new FormData(event.currentTarget as HTMLFormElement, (event as SubmitEvent).submitter));
     };
     return (

@@ -5,7 +5,7 @@ import type { Guest } from '../core/resource';
 import { t } from '../texts/common';
 import { ask } from './dialog';
 import { GuestNames } from './guest-names';
-import { previewed, type PreviewedOption } from './preview';
+import { bound, previewed, type PreviewedOption } from './preview';
 
 export interface GuestsQuestion {
     title: (guests: Guest[]) => string;
@@ -22,6 +22,7 @@ const wordToType = (guests: Guest[]) => (guests.length === 1 ? guests[0].name : 
 /**
  * Resolves to the guests that the question has not listed as refused, or to null if the user cancels. Act only on
  * these, because the action on them can end the reason of a refusal, as the deletion of a linked clone does.
+ * `paramsOf` returns the chosen options and the digest of a guest's preview.
  */
 export async function askForGuests(guests: Guest[], question: GuestsQuestion) {
     const { title, verb, text, call, checked = guests, options } = question;
@@ -51,5 +52,12 @@ export async function askForGuests(guests: Guest[], question: GuestsQuestion) {
         return { ...parts, title: title(named), typeName: parts?.typeName && wordToType(named) };
     });
     const form = await ask({ title: title(guests), verb, text, ...preview, live });
-    return form && { guests: accepted.peek(), params: Object.fromEntries(form) as Params };
+    if (!form) return null;
+    const places = new Map(checked.map(({ id, site }, index) => [`${site} ${id}`, index]));
+    const chosen = (options ?? []).filter(({ name }) => form.has(name)).map(({ name }) => [name, 1]);
+    const paramsOf = ({ id, site }: Guest): Params => ({
+        ...Object.fromEntries(chosen),
+        ...bound(preview, places.get(`${site} ${id}`) ?? -1),
+    });
+    return { guests: accepted.peek(), paramsOf };
 }

@@ -2,6 +2,7 @@
 import { signal, type Signal } from '@preact/signals';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { describeError, request, TaskError } from '../../app/api';
+import { may } from '../../app/rights';
 import { waitForExit } from '../../app/tasks';
 import { filled } from '../../core/form-request';
 import { toText, type Values } from '../../core/schema';
@@ -11,7 +12,9 @@ import { Advanced } from '../../forms/advanced';
 import { runChange, type Row } from '../../forms/data';
 import { Parameter } from '../../forms/parameter';
 import { helpOf, labelOf, schemaOf } from '../../forms/schema';
+import type { Method, Preview } from '../../gen/api';
 import { confirm, type Question } from '../../ui/dialog';
+import { bindTo, lacksPreview } from '../../ui/preview';
 import { t as jobs } from '../../texts/backup-jobs';
 import { t } from '../../texts/backups';
 import { t as common } from '../../texts/common';
@@ -26,6 +29,8 @@ const LOG_PAGE = 1000;
 interface Plan {
     removed: string[];
     total: number;
+    /** A store and Proxmox VE give none, so the page cannot tell whether the bin keeps the backups. */
+    preview?: Preview;
 }
 
 interface Target {
@@ -39,8 +44,11 @@ interface Target {
 
 async function readPlanOfStorage(params: Values): Promise<Plan> {
     const rows = await request<Row[]>(`GET ${OF_STORAGE}`, params);
+    const preview = await request<Preview>(`DELETE ${OF_STORAGE}`, { ...params, preview: 1 }).catch(
+        (error) => (lacksPreview(error) ? undefined : Promise.reject(error)),
+    );
     const removed = rows.filter(({ mark }) => mark === 'remove').map(({ volid }) => toText(volid));
-    return { removed, total: rows.length };
+    return { removed, total: rows.length, preview };
 }
 
 /** A store tells its plan only in the log of a dry run. */
@@ -59,12 +67,16 @@ async function readPlanOfStore(params: Values): Promise<Plan> {
     return plan;
 }
 
-function PlanList({ plan: { removed, total } }: { plan: Plan }) {
+const isKept = ({ preview }: Plan) => preview !== undefined && !preview.lost?.length;
+
+function PlanList({ plan }: { plan: Plan }) {
+    const { removed, total } = plan;
     if (removed.length === 0) return <p>{t('pruneNothing')}</p>;
     return (
         <>
             <p>{t('pruneCount', { count: removed.length, total })}</p>
-            <ul class="guest-names wraps" tabIndex={0} aria-label={common('lost')}>
+            {plan.preview && <h3>{common(isKept(plan) ? 'recoverable' : 'lost')}</h3>}
+            <ul class="guest-names wraps" tabIndex={0} aria-label={t('backups')}>
                 {removed.map((name) => (
                     <li>{name}</li>
                 ))}
@@ -94,7 +106,10 @@ function usePlan({ target, choice, live }: FieldsProps) {
             );
             if (!isCurrent) return;
             setFound(result);
-            live.value = result?.plan?.removed.length ? { typeName: target.name } : { blocked: true };
+            const plan = result?.plan;
+            live.value = plan?.removed.length
+                ? { typeName: isKept(plan) ? undefined : target.name, digests: [plan.preview?.digest] }
+                : { blocked: true };
         };
         const timer = setTimeout(read, Object.keys(values).length > 0 ? TYPING_PAUSE_MS : 0);
         return () => {
@@ -125,6 +140,9 @@ function PruneFields(props: FieldsProps) {
     );
     const filters = Object.keys(fields)
         .filter((name) => ![RETENTION, 'dry-run', 'preview', ...Object.keys(target.address)].includes(name))
+        .filter(
+            (name) => name !== 'for-good' || may(target.method as Method, { ...target.address, [name]: 1 }),
+        )
         .map((name) => ({ value: name, label: labelFor(name), detail: helpOf(fields[name]) }));
     return (
         <>
@@ -150,8 +168,13 @@ async function prune(target: Target): Promise<void> {
     const live = signal<Partial<Question>>({ blocked: true });
     const title = `${t('prune')} · ${target.name}`;
     const fields = <PruneFields key={target} {...{ target, choice, live }} />;
-    if (await confirm({ title, verb: t('prune'), fields, live }))
-        await runChange(title, request(target.method, { ...filled(choice.peek()), ...target.address }));
+    const verb = t('prune');
+    if (!(await confirm({ title, verb, fields, live }))) return;
+    const digest = bindTo(live.peek().digests?.[0], { title, verb, name: target.name });
+    await runChange(
+        title,
+        request(target.method, { ...filled(choice.peek()), ...target.address, ...digest }),
+    );
 }
 
 export function pruneStorage(node: string, storage: string): Promise<void> {

@@ -8,7 +8,7 @@ import { closePanel, openPanel, Split } from '../../forms/panel';
 import { Button, CopyButton } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Card, Facts, Loaded } from '../../ui/parts';
-import { previewedRequest } from '../../ui/preview';
+import { bound, previewedRequest } from '../../ui/preview';
 import { t } from '../../texts/cluster';
 import { otherNodes } from '../node/node-actions';
 
@@ -20,7 +20,7 @@ async function forget(vmid: number): Promise<void> {
     const [method, params] = ['DELETE /cluster/config/guests/{vmid}', { vmid, force: true }] as const;
     const preview = previewedRequest(method, params, String(vmid));
     if (await confirm({ title, verb: t('forget'), kept: [t('forgetKept')], ...preview }))
-        await runChange(title, call(method, params));
+        await runChange(title, call(method, { ...params, ...bound(preview) }));
 }
 
 function FindingCard({ finding }: { finding: Finding }) {

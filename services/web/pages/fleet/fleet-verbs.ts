@@ -10,7 +10,7 @@ import { t } from '../../texts/fleets';
 import { t as forms } from '../../texts/forms';
 import { confirm } from '../../ui/dialog';
 import type { IconName } from '../../ui/icon';
-import { previewed, previewedRemoval } from '../../ui/preview';
+import { bound, previewed, previewedRemoval } from '../../ui/preview';
 
 export interface Verb {
     name: string;
@@ -28,8 +28,13 @@ const isPaused = ({ status }: Fleet) => status === 'paused';
 
 export const listOf = (row: Fleet) => (isPool(row) ? '/desktop-pools' : '/fleets');
 
-function send(row: Fleet, verb: 'update' | 'rollback' | 'pause' | 'resume', label: string): void {
-    const answer = call(`POST /cluster/fleets/{fleet}/${verb}`, { fleet: row.fleet });
+function send(
+    row: Fleet,
+    verb: 'update' | 'rollback' | 'pause' | 'resume',
+    label: string,
+    params?: Params,
+): void {
+    const answer = call(`POST /cluster/fleets/{fleet}/${verb}`, { ...params, fleet: row.fleet });
     void runChange(`${label} · ${titleOf(row)}`, answer.finally(noteChange));
 }
 
@@ -40,15 +45,9 @@ async function rollBack(row: Fleet): Promise<void> {
     const verb = t('rollBack');
     const calls = [(more: Params) => call('POST /cluster/fleets/{fleet}/rollback', { ...more, fleet })];
     const text = t('aboutRollback', { version: row['previous-version'] ?? 0 });
-    if (
-        await confirm({
-            title: `${verb} · ${titleOf(row)}`,
-            verb,
-            text,
-            ...previewed({ calls, name: fleet }),
-        })
-    )
-        send(row, 'rollback', verb);
+    const title = `${verb} · ${titleOf(row)}`;
+    const preview = previewed({ calls, name: fleet });
+    if (await confirm({ title, verb, text, ...preview })) send(row, 'rollback', verb, bound(preview));
 }
 
 export function fleetVerbs(): Verb[] {

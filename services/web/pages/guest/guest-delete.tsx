@@ -51,7 +51,7 @@ export default async function deleteGuests(guests: Guest[]): Promise<void> {
     const deleted = await runForGuests(
         common('delete'),
         agreed.guests,
-        (guest) => deleteGuest(guest, agreed.params),
+        (guest) => deleteGuest(guest, agreed.paramsOf(guest)),
         undefined,
         offerReturn,
     );

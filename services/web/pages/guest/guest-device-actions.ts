@@ -25,7 +25,7 @@ import type { FormSpec } from '../../forms/use-form';
 import { ask, confirm } from '../../ui/dialog';
 import type { MenuItem } from '../../ui/menu';
 import { notify, notifyError } from '../../ui/notices';
-import { previewed } from '../../ui/preview';
+import { bound, previewed } from '../../ui/preview';
 import { t as common } from '../../texts/common';
 import { t } from '../../texts/guest';
 import { t as hardware } from '../../texts/hardware';
@@ -47,8 +47,9 @@ async function destroyVolume(guest: Guest, name: string, volume: string): Promis
         if (now !== volume) throw new Error(hardware('changedMeanwhile'));
         return requestGuest(guest, 'PUT', '/config', { ...params, delete: name, digest });
     };
-    if (await confirm({ title, verb: common('delete'), ...previewed({ calls: [remove], name: guest.name }) }))
-        await runChange(`${common('delete')} · ${volume}`, remove({}));
+    const preview = previewed({ calls: [remove], name: guest.name });
+    if (await confirm({ title, verb: common('delete'), ...preview }))
+        await runChange(`${common('delete')} · ${volume}`, remove(bound(preview)));
 }
 
 /** Restores every setting that differs. A CD drive that returns joins the boot order, so that needs a second step. */

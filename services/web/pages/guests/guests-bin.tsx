@@ -14,7 +14,7 @@ import { Button } from '../../ui/button';
 import { confirm } from '../../ui/dialog';
 import { Note } from '../../ui/note';
 import { Card, Empty, Loaded, Table, type Column } from '../../ui/parts';
-import { previewed, previewedRequest } from '../../ui/preview';
+import { bound, previewed, previewedRequest } from '../../ui/preview';
 import { formatAge, formatBytes, formatTime } from '../../words/format';
 
 type Entry = Api['GET /cluster/bin']['out'][number];
@@ -50,7 +50,7 @@ async function remove(row: Entry) {
     const title = t('removeQuestion', { name: nameOf(row) });
     const preview = previewedRequest('DELETE /cluster/bin', { entry: row.entry }, String(row.vmid));
     if (await confirm({ title, verb: t('remove'), ...preview }))
-        await runChange(t('remove'), call('DELETE /cluster/bin', { entry: row.entry }));
+        await runChange(t('remove'), call('DELETE /cluster/bin', { entry: row.entry, ...bound(preview) }));
 }
 
 /** It deletes the entries that the question lists, and none that has come since. */
@@ -72,9 +72,9 @@ async function empty(rows: Entry[]) {
     const refused = preview.live?.peek().refused ?? [];
     const deleteAll = async () => {
         const failures = await runEach(
-            calls.filter((_, at) => !refused.includes(at)),
+            [...calls.keys()].filter((at) => !refused.includes(at)),
             CALLS_AT_ONCE,
-            async (send) => waitForTask(await send({})),
+            async (at) => waitForTask(await calls[at](bound(preview, at))),
         );
         if (failures.length > 0) throw failures[0].error;
     };

@@ -243,8 +243,8 @@ async function deleteSnapshots(where: StoreProps, what: 'snapshot' | 'group', pa
     const params = { ...where, [what]: path };
     const title = `${common('delete')} · ${path}`;
     const preview = (await import('../../ui/preview')).previewedRequest(method, params, path);
-    if (await ask({ title, verb: common('delete'), ...preview }))
-        await runChange(title, request(method, params));
+    const answer = await ask({ title, verb: common('delete'), ...preview });
+    if (answer) await runChange(title, request(method, { ...params, ...Object.fromEntries(answer) }));
 }
 
 function deletions(where: StoreProps): RowAction[] {
