@@ -1,7 +1,7 @@
 // The client of the REST API.
 import { signal } from '@preact/signals';
 import { encodeRequest, type Params } from '../core/request';
-import { siteOfMethod } from '../core/site';
+import { LOCAL, siteOfMethod } from '../core/site';
 import type { Api, Method } from '../gen/api';
 import { t } from '../texts/common';
 import { language } from '../words/words';
@@ -88,6 +88,18 @@ export interface Answer<T> {
     codes?: Record<string, Coded>;
 }
 
+/** The number of calls that have changed something, and the id of the last one's action. */
+let actions = { count: 0, last: '' };
+
+/**
+ * Call it before the answer to a change arrives. The returned function then gives the id of its action, or undefined
+ * if the page has made no change or several since, because it cannot tell them apart.
+ */
+export function watchAction(): () => string | undefined {
+    const { count } = actions;
+    return () => (actions.count === count + 1 && actions.last) || undefined;
+}
+
 async function send<T>(method: string, params: Params, options: RequestOptions): Promise<Answer<T>> {
     const site = options.site ?? siteOfMethod(method, currentSite);
     const { verb, url, body } = encodeRequest(method, params, site);
@@ -107,6 +119,11 @@ async function send<T>(method: string, params: Params, options: RequestOptions):
         throw new ApiError(0, t('noAnswer'));
     }
     await learnCodes(answer.codes);
+    if (response.ok && verb !== 'GET' && !params.preview)
+        actions = {
+            count: actions.count + 1,
+            last: (site === LOCAL && response.headers.get('atoll-action')) || '',
+        };
     if (response.ok) return { ...answer, warnings: answer.warnings?.map(say) };
     if (response.status === 401 && session.peek() === used && !isReplacingTicket.peek()) session.value = null;
     const message = answer.message?.trim() || response.statusText || `HTTP ${response.status}`;

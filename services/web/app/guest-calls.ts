@@ -84,6 +84,8 @@ export interface Run {
     skipped: Guest[];
     warned?: boolean;
     link?: string;
+    /** The tasks of the guests of this site. */
+    upids?: Map<Guest, string>;
     /** Returns a link for the notice of the guests that succeeded. */
     offer?: (done: Guest[]) => Promise<NoticeOptions['offer']>;
 }
@@ -112,6 +114,7 @@ export async function endRun(
             link,
             warned,
             offer,
+            actions: done.map((guest) => run.upids?.get(guest)),
             undo: undo && (() => undo(done)),
         });
     }
@@ -141,7 +144,7 @@ export async function runForGuests(
     undo?: (done: Guest[]) => void,
     offer?: Run['offer'],
 ): Promise<Guest[]> {
-    const run = { ...beginRun(label, guests), offer };
+    const run = { ...beginRun(label, guests), offer, upids: new Map<Guest, string>() };
     const total = guests.length;
     let count = 0;
     let cancelled = false;
@@ -153,7 +156,7 @@ export async function runForGuests(
             const replacement = describeReplacement(guest);
             if (replacement) throw new Error(replacement);
             const answer = await call(holderOf(guest) ?? guest); // it may have moved
-
+            if (!guest.site && parseUpid(answer)) run.upids.set(guest, answer as string);
             if (total === 1 && parseUpid(answer)) run.link = placeOfTask(answer as string, guest.site);
             if (await waitForTask(answer, guest.site)) run.warned = true;
         } finally {

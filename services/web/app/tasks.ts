@@ -5,15 +5,17 @@ import { LOCAL, splitAddress } from '../core/site';
 import { findingsOf, mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/common';
-import { ApiError, failedFor, request, requestAnswer, TaskError } from './api';
+import { ApiError, failedFor, request, requestAnswer, TaskError, watchAction } from './api';
 import { refresh } from './live';
-import { currentSite } from './site';
+import { currentSite, isLocal } from './site';
 import { otherTasks } from './sites';
 
 const KEPT_TASKS = 200;
 const MAX_FAILED_POLLS = 60;
 const SEARCHED_LINES = 1000;
 const SHOWN_WARNINGS = 3;
+/** Each needs a preview and a task of its own. */
+const MAX_UNDONE = 20;
 const WAIT_S = 10;
 /** Further tasks are polled, because a browser opens only six connections to a proxy with HTTP/1.1. */
 const MAX_WAITS = 3;
@@ -118,9 +120,26 @@ export async function requestWithWarnings(method: string, params: Params): Promi
     return data;
 }
 
+interface Done extends NoticeOptions {
+    /** The ids or tasks of the work's actions. Without `undo`, the notice offers to take these back. */
+    actions?: (string | undefined)[];
+}
+
+/** Never throws: without a preview, the notice has no button. */
+async function findUndo(actions: (string | undefined)[], label: string) {
+    const ids = actions.filter((id) => id !== undefined);
+    if (!isLocal || ids.length === 0 || ids.length < actions.length || ids.length > MAX_UNDONE)
+        return undefined;
+    return import('../pages/activity/undo').then((undo) => undo.findUndo(ids, label)).catch(() => undefined);
+}
+
 /** Reports work that has ended well. A notice of warnings names them, and stays until the user closes it. */
-export function notifyDone(label: string, given: NoticeOptions, doneText?: string): void {
-    const options = { ...given, subject: label };
+export function notifyDone(label: string, { actions = [], ...given }: Done, doneText?: string): void {
+    const options = {
+        ...given,
+        subject: label,
+        laterUndo: given.undo ? undefined : findUndo(actions, label),
+    };
     const text = options.warned ? t('taskWarned', { label }) : (doneText ?? t('taskDone', { label }));
     if (!options.warned || !options.link) notify(text, options);
     else void readWarnings(options.link).then((details) => notify(text, { details, ...options }));
@@ -138,14 +157,17 @@ export async function runTask(
 ): Promise<boolean> {
     let link: string | undefined;
     let dismiss = () => {};
+    const actionOf = watchAction();
     try {
         const answer = await call;
         const task = parseUpid(answer);
+        // One task of an undo may consist of many actions.
+        const actions = task?.type === 'undo' ? [] : [task?.upid ?? actionOf()];
         link = task ? placeOfTask(task.upid) : undefined;
         if (task) dismiss = notify(t('taskStarted', { label }), { link });
         const warned = await waitForTask(answer);
         await refresh();
-        notifyDone(label, { link, undo, warned }, doneText);
+        notifyDone(label, { link, undo, warned, actions }, doneText);
         return true;
     } catch (error) {
         notifyError(error, label, link);

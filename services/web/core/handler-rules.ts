@@ -125,6 +125,7 @@ export const HANDLER_RULES: [pattern: string, rule: Rule | ((params: Params) => 
     ['DELETE N/tasks/{upid}', { or: [{ self: 'user' }, on('/nodes/{node}', 'Sys.Modify')] }],
     ['PUT /access/acl', sharing],
     ['PUT /pools', poolLimits],
+    ['POST /cluster/undo', when('user', on('/', 'Sys.Syslog'))],
     ['(PUT|DELETE) /access/users/{userid}', ({ userid }) => all(userid === 'root@pam' && { self: 'userid' })],
     ['(POST|PUT|DELETE) V(/subnets.*|/firewall/.*)?', on('/sdn/zones/{zone}/{vnet}', 'SDN.Allocate')],
     ['GET V', on('/sdn/zones/{zone}/{vnet}', 'SDN.Audit', 'SDN.Allocate')],

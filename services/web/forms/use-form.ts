@@ -1,7 +1,7 @@
 // The state of a form: its values, the request that they make, and the result of sending it.
 import { h, type ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ApiError, describeError, englishOf, failedFor, request } from '../app/api';
+import { ApiError, describeError, englishOf, failedFor, request, watchAction } from '../app/api';
 import { refresh } from '../app/live';
 import { lacks } from '../app/rights';
 import { notifyDone, waitForTask } from '../app/tasks';
@@ -218,11 +218,15 @@ async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<
     return spec.once ? first : last;
 }
 
+function isReversible(spec: FormSpec, before: Values | undefined, values: Values): boolean {
+    const isEdited = (name: string) => (values[name] ?? '') !== (before?.[name] ?? '');
+    return !spec.followUp?.(values) && !spec.irreversible?.some(isEdited);
+}
+
 /** The undo carries the digest of the new state, so it fails if somebody has changed the thing since. */
 async function undoOf(spec: FormSpec, before: Values | undefined, values: Values) {
     const { fields } = schemaOf(spec.method);
-    const isEdited = (name: string) => (values[name] ?? '') !== (before?.[name] ?? '');
-    if (spec.followUp?.(values) || spec.irreversible?.some(isEdited)) return undefined;
+    if (!isReversible(spec, before, values)) return undefined;
     const back = before && spec.reread && opposite(fields, before, spec.toRequest?.(values) ?? values);
     const now = back && (await spec.reread?.().catch(() => undefined));
     if (!back || !now || Object.keys(back).length === 0) return undefined;
@@ -309,7 +313,7 @@ export function useForm(spec: FormSpec): FormState {
     const isStale = spec.method.startsWith('GET') && JSON.stringify(last?.params) !== JSON.stringify(params);
     const answer = isStale ? undefined : last;
 
-    const finish = async (data: unknown) => {
+    const finish = async (data: unknown, action?: string) => {
         const task = parseUpid(data);
         const link = task ? placeOfTask(task.upid) : undefined;
         setLog(link);
@@ -319,7 +323,8 @@ export function useForm(spec: FormSpec): FormState {
             void runChange(spec.title, Promise.resolve(data), undefined, spec.done?.(params));
         } else if (!spec.method.startsWith('GET')) {
             const [undo] = await Promise.all([undoOf(spec, digest ? undefined : seen, values), refresh()]);
-            if (!spec.result) notifyDone(spec.title, { link, undo, warned }, spec.done?.(params));
+            const actions = isReversible(spec, seen, values) ? [task?.upid ?? action] : [];
+            if (!spec.result) notifyDone(spec.title, { link, undo, warned, actions }, spec.done?.(params));
         }
         setAnswer({ data, params });
         if (shown.current) spec.onDone?.(data, params, values);
@@ -338,8 +343,9 @@ export function useForm(spec: FormSpec): FormState {
         const chosen = agreed && question.live ? (Object.fromEntries(agreed) as Values) : {};
         setBusy(true);
         setAnswer(undefined);
+        const actionOf = watchAction();
         try {
-            await finish(await sendAll(spec, { ...params, ...chosen }, values));
+            await finish(await sendAll(spec, { ...params, ...chosen }, values), actionOf());
             forget();
         } catch (error) {
             if (error instanceof Cancelled) return setBusy(false);

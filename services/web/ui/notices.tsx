@@ -17,6 +17,8 @@ export interface NoticeOptions {
     /** A link to what the user may want next. */
     offer?: { label: string; href: string };
     undo?: () => void;
+    /** The button Undo appears when this resolves to a function. */
+    laterUndo?: Promise<(() => void) | undefined>;
     retry?: () => void;
     failed?: boolean;
     /** The work has ended with warnings. */
@@ -58,6 +60,9 @@ export function notify(text: string, options: NoticeOptions = {}): () => void {
         .peek()
         .filter(({ failed, subject }) => !(failed && subject && subject === options.subject));
     notices.value = [...others, { id, text, atMs: Date.now(), ...options }].slice(-MAX_NOTICES);
+    void options.laterUndo?.then((undo) => {
+        notices.value = notices.peek().map((notice) => (notice.id === id ? { ...notice, undo } : notice));
+    });
     if (options.failed || options.warned) setTimeout(() => fold((notice) => notice.id === id), FOLD_MS);
     else setTimeout(() => dismiss(id), SHOWN_MS);
     return () => dismiss(id);

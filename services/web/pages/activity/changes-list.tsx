@@ -20,11 +20,13 @@ import { confirm } from '../../ui/dialog';
 import { Menu } from '../../ui/menu';
 import { Note } from '../../ui/note';
 import { Card, Loaded } from '../../ui/parts';
+import { bound, previewedRequest } from '../../ui/preview';
 import { describeTask } from '../../ui/tasks';
 import { t as backups } from '../../texts/all-backups';
 import { t } from '../../texts/changes';
 import { t as common } from '../../texts/common';
 import { formatTime } from '../../words/format';
+import { requestUndo, UNDO } from './undo';
 import './changes.css';
 
 type Row = Api['GET /cluster/changes']['out'][number];
@@ -87,8 +89,9 @@ function ObjectName({ entry }: { entry: Entry }) {
     );
 }
 
-function titleOf({ part, action, task, difference = [] }: Entry): string {
+function titleOf({ object, part, action, task, difference = [] }: Entry): string {
     if (!part && action === 'create' && parseUpid(task)?.type === 'binrestore') return t('broughtBack');
+    if (split(object)[0] === 'bin') return t(action === 'create' ? 'binEntered' : 'binLeft');
     const [kind, name] = split(part);
     const snapshot = difference.find(isSnapshotName);
     if (snapshot) return t(snapshot.after ? 'snapshotTaken' : 'snapshotDeleted', { name });
@@ -216,17 +219,19 @@ function plugsRunningGuest({ object, part, difference = [] }: Entry): boolean {
 }
 
 /** An undo needs the permission of the method that would make the same change. */
-function undoRefusal({ object, part, difference = [] }: Entry): string | undefined {
+function undoRefusal({ object, part, action, difference = [] }: Entry): string | undefined {
     const [kind, name] = split(object);
     const isFirewall = split(part)[0] === 'firewall';
     const settings = Object.fromEntries(difference.map(({ key, before, after }) => [key, before ?? after]));
     const calls: Partial<Record<string, [Method, Params?]>> = {
         guest: isFirewall
             ? ['PUT /nodes/{node}/qemu/{vmid}/firewall/options', { vmid: name }]
-            : [
-                  `PUT /nodes/{node}/${findGuest(name)?.type ?? 'qemu'}/{vmid}/config`,
-                  { ...settings, vmid: name },
-              ],
+            : action !== 'change'
+              ? ['DELETE /nodes/{node}/qemu/{vmid}', action === 'create' ? { vmid: name } : {}]
+              : [
+                    `PUT /nodes/{node}/${findGuest(name)?.type ?? 'qemu'}/{vmid}/config`,
+                    { ...settings, vmid: name },
+                ],
         node: ['PUT /nodes/{node}/firewall/options', { node: name }],
         vnet: ['PUT /cluster/sdn/vnets/{vnet}/firewall/options', { vnet: name }],
         firewall: ['PUT /cluster/firewall/options'],
@@ -237,34 +242,55 @@ function undoRefusal({ object, part, difference = [] }: Entry): string | undefin
         'metric-server': ['PUT /cluster/metrics/server/{id}'],
         permission: ['PUT /access/acl', { path: `/${name}` }],
         datacenter: ['PUT /cluster/options'],
+        bin: ['POST /cluster/bin/{entry}/restore'],
+        user: ['PUT /access/users/{userid}', { userid: name }],
+        group: ['PUT /access/groups/{groupid}', { groupid: name }],
+        role: ['PUT /access/roles/{roleid}'],
+        pool: ['PUT /pools', { poolid: name }],
+        fleet: ['PUT /cluster/fleets/{fleet}', { fleet: name }],
     };
     return calls[kind] && lacks(...calls[kind]);
 }
 
-/** An undo may cut the user off, like any other change of the firewall. */
+/** `undoable` speaks only of a single change of settings. The undo of a whole action can do more. */
+function offersUndo({ undoable, call, object, part, action, blanked, deleted }: Entry): boolean {
+    const [kind] = split(object);
+    if (undoable) return true;
+    if (!call || part || blanked || (deleted && action !== 'delete')) return false;
+    if (kind === 'bin') return action === 'create';
+    return kind === 'guest' ? action !== 'change' : ['user', 'group', 'role', 'pool', 'fleet'].includes(kind);
+}
+
+/** Takes back the whole action that the entry is a part of. */
 async function undo(entry: Entry): Promise<void> {
     const action = REVERSED[entry.action ?? ''] ?? entry.action;
-    const text = t.known(`undoText-${action}`);
+    const params = { id: entry.call ?? entry.id };
+    const preview = previewedRequest(UNDO, params, t('undoVerb'));
     const fields = (
-        <div class="change">
-            <ObjectName entry={{ ...entry, deleted: 1 }} />
-            <Differences
-                entry={{ ...entry, action, difference: entry.difference?.filter(isUndone).map(reverse) }}
-            />
-        </div>
+        <>
+            {entry.undoable ? (
+                <div class="change">
+                    <ObjectName entry={{ ...entry, deleted: 1 }} />
+                    <Differences
+                        entry={{
+                            ...entry,
+                            action,
+                            difference: entry.difference?.filter(isUndone).map(reverse),
+                        }}
+                    />
+                </div>
+            ) : null}
+            {preview.fields}
+        </>
     );
-    if (
-        !(await confirm({
-            title: t('undoQuestion'),
-            verb: t('undoVerb'),
-            text: plugsRunningGuest(entry) ? `${text} ${t('undoPlugs')}` : text,
-            fields,
-            harmless: !plugsRunningGuest(entry) && action !== 'delete',
-        }))
-    )
-        return;
-    const { change } = await import('../firewall/firewall-guard');
-    await runChange(t('undo'), change('POST /cluster/changes/{id}/undo', { id: entry.id }));
+    const question = {
+        title: t('undoQuestion'),
+        verb: t('undoVerb'),
+        text: plugsRunningGuest(entry) ? `${t('undoText')} ${t('undoPlugs')}` : t('undoText'),
+        harmless: Boolean(entry.undoable) && !plugsRunningGuest(entry) && action !== 'delete',
+    };
+    if (await confirm({ ...question, ...preview, fields }))
+        await runChange(t('undo'), requestUndo({ ...params, ...bound(preview) }));
 }
 
 async function blank({ id }: Entry): Promise<void> {
@@ -329,6 +355,9 @@ function Change({
                         {entry.deleted && entry.action !== 'delete' ? (
                             <span class="tag">{t('deletedSince')}</span>
                         ) : null}{' '}
+                        {entry.undoes ? (
+                            <span class="tag">{t(entry.redoes ? 'isRedo' : 'isUndo')}</span>
+                        ) : null}{' '}
                         {entry.blanked ? <span class="tag">{t('blanked')}</span> : null}
                     </div>
                     <Author entry={entry} />
@@ -336,7 +365,7 @@ function Change({
                 {entry.action === 'delete' && !entry.part && split(entry.object)[0] === 'guest' && (
                     <WayBack entry={entry} />
                 )}
-                {entry.undoable ? (
+                {offersUndo(entry) ? (
                     <Button
                         icon="undo"
                         refusal={undoRefusal(entry) ?? (isOutdated ? t('outdated') : undefined)}
