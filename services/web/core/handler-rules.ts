@@ -95,6 +95,55 @@ function volumeAccess({ volume, storage }: Params): Rule {
     return { or: [on(path, 'Datastore.Allocate'), ...(vmid ? [asOwner] : [])] };
 }
 
+const DESTROY = 'Data.Destroy';
+/** The days for which the bin keeps an entry, unless the cluster sets them. */
+export const USUAL_BIN_DAYS = 3;
+
+/** The facts are the fields of the entry. */
+function onItsStorages({ type, volume }: Params, privilege: string): Rule {
+    const volumes = type === 'store' ? [] : splitList(toText(volume));
+    const paths = volumes.map((volid) => `/storage/${volid.split(':')[0]}`);
+    return all(...(paths.length > 0 ? paths : ['/storage']).map((path) => on(path, privilege)));
+}
+
+function onEntry(params: Params, ofGuest: string, ofStorages: string): Rule {
+    const owners = [Number(params.vmid) > 0 && '/vms/{vmid}', Boolean(params.pool) && '/pool/{pool}'];
+    return {
+        or: [onItsStorages(params, ofStorages), ...owners.flatMap((path) => (path ? on(path, ofGuest) : []))],
+    };
+}
+
+/** Whoever has replaced a guest sees its entry, but only an owner can make a second guest of it. */
+function binRestore(params: Params): Rule {
+    if (!params.replaced) return {};
+    if (!isOn(params.replace)) return onEntry(params, 'VM.Allocate', 'Datastore.Allocate');
+    return params.snapshot
+        ? onGuest('VM.Snapshot', 'VM.Snapshot.Rollback')
+        : onGuest('VM.Allocate', 'VM.Backup');
+}
+
+function shortensBin({ bin, delete: deleted, before }: Params): boolean {
+    const daysOf = (value: unknown) => Number(toText(value) || USUAL_BIN_DAYS);
+    const isChanged = toText(bin) !== '' || splitList(toText(deleted)).includes('bin');
+    return isChanged && before !== undefined && daysOf(bin) < daysOf((before as Values).bin);
+}
+
+/** These parameters need the privilege in every method that has them. */
+function destruction(method: string, params: Params): Rule {
+    const paths = { storage: '/storage/{storage}', store: '/datastore/{store}', vmid: '/vms/{vmid}' };
+    const [, path = '/'] = Object.entries(paths).find(([name]) => toText(params[name])) ?? [];
+    return all(
+        isOn(params['for-good']) && on(path, DESTROY),
+        isOn(params['in-place']) && onGuest(DESTROY),
+        method === 'PUT /cluster/options' && shortensBin(params) && on('/', DESTROY),
+        method === 'PUT /storage/{storage}' && isOn(params.saferemove) && onStorage(DESTROY),
+        // The bin keeps nothing of a store with the fact `bucket`.
+        /backup-stores\/.*\/(snapshots|prune)$/.test(method) &&
+            Boolean(params.bucket) &&
+            on(paths.store, DESTROY),
+    );
+}
+
 const replication = ({ id, vmid }: Params) =>
     on(`/vms/${parseInt(toText(id)) || toText(vmid) || SOME}`, 'VM.Replicate');
 const poolLimits = ({ poolid }: Params) =>
@@ -125,6 +174,8 @@ export const HANDLER_RULES: [pattern: string, rule: Rule | ((params: Params) => 
     ['DELETE N/tasks/{upid}', { or: [{ self: 'user' }, on('/nodes/{node}', 'Sys.Modify')] }],
     ['PUT /access/acl', sharing],
     ['PUT /pools', poolLimits],
+    ['DELETE /cluster/bin', (entry) => onEntry(entry, DESTROY, DESTROY)],
+    ['POST /cluster/bin/{entry}/restore', binRestore],
     ['POST /cluster/undo', when('user', on('/', 'Sys.Syslog'))],
     ['(PUT|DELETE) /access/users/{userid}', ({ userid }) => all(userid === 'root@pam' && { self: 'userid' })],
     ['(POST|PUT|DELETE) V(/subnets.*|/firewall/.*)?', on('/sdn/zones/{zone}/{vnet}', 'SDN.Allocate')],
@@ -160,7 +211,6 @@ export function handlerRuleOf(method: string, params: Params): Rule {
             method,
             compiled.filter(([pattern]) => pattern.test(method)),
         );
-    return {
-        and: byMethod.get(method)!.map(([, rule]) => (typeof rule === 'function' ? rule(params) : rule)),
-    };
+    const rules = byMethod.get(method)!.map(([, rule]) => (typeof rule === 'function' ? rule(params) : rule));
+    return all(...rules, destruction(method, params));
 }

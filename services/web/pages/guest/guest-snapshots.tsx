@@ -88,6 +88,8 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
 export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
     const name = snapshotTitle(snapshot);
     const canKeep = isAtollAt(guest.site) && !lacksOn(guest, 'POST ~/snapshot');
+    const canDiscard =
+        isAtollAt(guest.site) && !lacksOn(guest, 'POST ~/snapshot/{snapname}/rollback', { 'for-good': 1 });
     const keep = { name: 'keep-current', label: t('keepCurrent'), checked: false };
     const forGood = { name: 'for-good', label: t('discardCurrent'), checked: false };
     const start = { name: 'start', label: t('startAfterwards'), checked: guest.status !== 'stopped' };
@@ -104,7 +106,7 @@ export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
             name: guest.name,
             options: [
                 ...(canKeep ? [keep] : []),
-                ...(isAtollAt(guest.site) ? [forGood] : []),
+                ...(canDiscard ? [forGood] : []),
                 ...(snapshot.vmstate ? [] : [start]),
             ],
         }),

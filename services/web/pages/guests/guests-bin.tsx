@@ -1,11 +1,11 @@
-// The bin: deleted guests, each with one button that brings it back.
+// The bin: deleted guests, disks, backups and files, each with a button that brings it back.
 import { call } from '../../app/api';
 import { forgetDeletedGuests, readDeletedGuests } from '../../app/deleted-guests';
 import { lacks, may } from '../../app/rights';
 import { requestWithWarnings, waitForTask } from '../../app/tasks';
 import { runEach } from '../../core/bulk';
+import { USUAL_BIN_DAYS } from '../../core/handler-rules';
 import type { Params } from '../../core/request';
-import { SOME } from '../../core/rights';
 import { runChange, useFresh } from '../../forms/data';
 import type { Api } from '../../gen/api';
 import { t } from '../../texts/bin';
@@ -19,7 +19,7 @@ import { formatAge, formatBytes, formatTime } from '../../words/format';
 
 type Entry = Api['GET /cluster/bin']['out'][number];
 
-const USUAL_DAYS = 3;
+const RESTORE = 'POST /cluster/bin/{entry}/restore';
 const CALLS_AT_ONCE = 4;
 
 /** The list of deleted guests knows their display names. */
@@ -32,23 +32,67 @@ async function readEntries(): Promise<Entry[]> {
     }));
 }
 
-function nameOf({ type, vmid, name, snapshot, volume = [] }: Entry): string {
+function nameOf({ type, vmid, name = '', snapshot, replaced, volume = [] }: Entry): string {
+    const more = volume.length > 1 ? ` ${t('andMore', { count: volume.length - 1 })}` : '';
     if (type === 'volume') return t('volumeOf', { volume: volume.join(', '), vmid: String(vmid) });
+    if (type === 'backup' || type === 'file') return t(type, { name }) + more;
+    if (type === 'store') return t('store', { name, snapshot: volume[0] ?? '' }) + more;
     const guest = name ? `${name} (${vmid})` : String(vmid);
-    return snapshot ? t('beforeRollback', { guest, snapshot }) : guest;
+    if (snapshot === 'current') return t('beforeReturn', { guest });
+    if (snapshot) return t('beforeRollback', { guest, snapshot });
+    return replaced ? t('beforeRestore', { guest }) : guest;
 }
 
-function restore(row: Entry) {
-    const name = nameOf(row);
-    return runChange(
-        t('restoring', { name }),
-        requestWithWarnings('POST /cluster/bin/{entry}/restore', { entry: String(row.entry) }),
+function restore(row: Entry, params?: Params) {
+    const label = t('restoring', { name: nameOf(row) });
+    return runChange(label, requestWithWarnings(RESTORE, { ...params, entry: String(row.entry) }));
+}
+
+async function putBack(row: Entry) {
+    const title = t('putBackQuestion', { name: nameOf(row) });
+    const text = t(row.type === 'file' ? 'replacesFile' : 'replacesGuest');
+    if (await confirm({ title, text, verb: t('putBack') })) await restore(row, { replace: 1 });
+}
+
+/** The entry of a file does not say whether another file has its name now. */
+async function restoreFile(row: Entry) {
+    const { node = '', name: volid = '' } = row;
+    const [method, params] = [
+        'GET /nodes/{node}/storage/{storage}/content',
+        { node, storage: volid.split(':')[0] },
+    ] as const;
+    const files = may(method, params) ? await call(method, params).catch(() => []) : [];
+    await (files.some((file) => file.volid === volid) ? putBack(row) : restore(row));
+}
+
+function WaysBack({ row }: { row: Entry }) {
+    if (!row.replaced)
+        return (
+            <Button onClick={() => (row.type === 'file' ? restoreFile(row) : restore(row))}>
+                {t('restore')}
+            </Button>
+        );
+    return (
+        <>
+            <Button refusal={lacks(RESTORE, { ...row, replace: 1 })} onClick={() => putBack(row)}>
+                {t('putBack')}
+            </Button>{' '}
+            <Button refusal={lacks(RESTORE, { ...row })} onClick={() => restore(row)}>
+                {t('asSecond')}
+            </Button>
+        </>
     );
 }
 
+const removalRefusal = (row: Entry) => lacks('DELETE /cluster/bin', { ...row });
+
 async function remove(row: Entry) {
     const title = t('removeQuestion', { name: nameOf(row) });
-    const preview = previewedRequest('DELETE /cluster/bin', { entry: row.entry }, String(row.vmid));
+    const preview = previewedRequest(
+        'DELETE /cluster/bin',
+        { entry: row.entry },
+        String(row.vmid || row.entry),
+    );
     if (await confirm({ title, verb: t('remove'), ...preview }))
         await runChange(t('remove'), call('DELETE /cluster/bin', { entry: row.entry, ...bound(preview) }));
 }
@@ -93,12 +137,12 @@ function columns(): Column<Entry>[] {
             title: common('actions'),
             cell: (row) => (
                 <>
-                    <Button onClick={() => restore(row)}>{t('restore')}</Button>{' '}
+                    <WaysBack row={row} />{' '}
                     <Button
                         kind="bare"
                         icon="trash"
                         label={t('removeNamed', { name: nameOf(row) })}
-                        refusal={lacks('DELETE /cluster/bin', { entry: row.entry })}
+                        refusal={removalRefusal(row)}
                         onClick={() => remove(row)}
                     />
                 </>
@@ -110,9 +154,9 @@ function columns(): Column<Entry>[] {
 function Days() {
     const { data: options } = useFresh('bin-days', () => call('GET /cluster/options', {}));
     if (!options) return null;
-    const days = options.bin ?? USUAL_DAYS;
+    const days = options.bin ?? USUAL_BIN_DAYS;
     if (days > 0) return <p class="muted">{t('about', { count: days })}</p>;
-    const run = () => runChange(t('turnOn'), call('PUT /cluster/options', { bin: USUAL_DAYS }));
+    const run = () => runChange(t('turnOn'), call('PUT /cluster/options', { bin: USUAL_BIN_DAYS }));
     return (
         <Note text={t('off')} cure={may('PUT /cluster/options') ? { label: t('turnOn'), run } : undefined} />
     );
@@ -131,8 +175,8 @@ export default function Bin() {
                             title={t('title')}
                             action={
                                 <Button
-                                    refusal={lacks('DELETE /cluster/bin', { entry: SOME })}
-                                    onClick={() => empty(rows)}
+                                    refusal={rows.every(removalRefusal) ? removalRefusal(rows[0]) : undefined}
+                                    onClick={() => empty(rows.filter((row) => !removalRefusal(row)))}
                                 >
                                     {t('empty')}
                                 </Button>
