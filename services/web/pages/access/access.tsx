@@ -23,6 +23,7 @@ import Factors from './factors';
 import type { PlaceProps } from '../places';
 import { SyncJobs } from './realm-sync';
 import { Realms } from './realms';
+import { TenantButton } from './tenant-form';
 
 const TOKEN = '/access/users/{userid}/token/{tokenid}';
 
@@ -71,7 +72,9 @@ function Users() {
                 previewed: true,
                 ...(isSelf(row) ? { title: accessWords('deleteSelf', { name: toText(row.userid) }) } : {}),
             })}
-        />
+        >
+            <TenantButton />
+        </Section>
     );
 }
 

@@ -1,9 +1,11 @@
 // The pools.
+import { query } from '../../app/router';
 import { toText } from '../../core/schema';
 import { Section } from '../../forms/section';
 import { limitInputs } from '../../texts/pool-limits';
 import { t } from '../../texts/sections';
 import { placeOfPool, readPool } from './pool';
+import { TenantButton, TenantForm } from './tenant-form';
 
 export default function Pools() {
     return (
@@ -23,6 +25,9 @@ export default function Pools() {
                 reread: () => readPool(toText(row.poolid)),
             })}
             remove={() => ({ lost: [t('lostPermissions')] })}
-        />
+            panel={query.value.get('action') === 'tenant' && <TenantForm />}
+        >
+            <TenantButton />
+        </Section>
     );
 }

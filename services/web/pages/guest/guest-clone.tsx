@@ -1,6 +1,6 @@
 // The side panel that clones a VM or container.
 import { requestGuest } from '../../app/guest-calls';
-import { neededPool } from '../../app/guest-pools';
+import { choosesPool, neededPool } from '../../app/guest-pools';
 import { call } from '../../app/methods';
 import { lacksOn } from '../../app/rights';
 import { useLoad } from '../../app/use-api';
@@ -59,7 +59,7 @@ export default function GuestClone({ guest }: GuestProps) {
                         'hostname',
                         'display-name',
                         'newid',
-                        ...(neededPool(String(newid)) ? ['pool'] : []),
+                        ...(choosesPool(String(newid)) ? ['pool'] : []),
                         'snapname',
                         'full',
                         'storage',
