@@ -39,15 +39,15 @@ export function logIn(params: Params, method?: string): Promise<Challenge | unde
     return fetchTicket(params, method);
 }
 
-/** A new password ends all tickets of the user, so this logs in again. A user with a second factor must do that. */
+/** A new password ends all tickets of the user, so this logs in again with the ticket of the answer. */
 export async function changeOwnPassword(params: Params): Promise<void> {
     isReplacingTicket.value = true;
     try {
-        await request('PUT /access/password', params);
-        const isOut = await logIn({ username: params.userid, password: params.password }).then(
-            Boolean,
-            () => true,
-        );
+        const { ticket } = await request<{ ticket: string }>('PUT /access/password', {
+            ...params,
+            'keep-login': 1,
+        });
+        const isOut = await logIn({ username: params.userid, password: ticket }).then(Boolean, () => true);
         if (isOut) session.value = null;
     } finally {
         isReplacingTicket.value = false;

@@ -10,7 +10,7 @@ const AGAIN = 'password-again';
 export function passwordForm(userid: string): Omit<FormSpec, 'title'> {
     const shared = { method: 'PUT /access/password', fixed: { userid } };
     if (userid !== session.value?.username)
-        return { ...shared, first: ['password', 'confirmation-password'] };
+        return { ...shared, first: ['password', 'confirmation-password'], hide: ['keep-login'] };
     return {
         ...shared,
         extra: { [AGAIN]: { type: 'string', secret: true, required: true } },

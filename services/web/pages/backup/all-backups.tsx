@@ -164,12 +164,15 @@ function GuestList({ rows }: { rows: SavedGuest[] }) {
     );
 }
 
+/** The answer also has the guests without a backup. */
+const isListed = (row: SavedGuest) => row.state !== 'present' || Boolean(row.backups);
+
 export default function AllBackups() {
     return (
         <>
             <BackupTabs current="/backups" />
             <Loaded from={useFresh('all-backups', () => call('GET /cluster/backup-info/guests', {}))}>
-                {(rows) => <GuestList rows={rows} />}
+                {(rows) => <GuestList rows={rows.filter(isListed)} />}
             </Loaded>
         </>
     );

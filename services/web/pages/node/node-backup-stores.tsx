@@ -214,7 +214,7 @@ function Stores({ node }: { node: string }) {
             add={{ ...encryption(), effective: folderDefaults(), absent: () => absentFor({}) }}
             edit={editStore}
             link={(row) => addressOf(node, { store: toText(row.store) })}
-            remove={() => ({ verb: t('remove'), previewed: true })}
+            remove={() => ({ verb: t('remove'), previewed: true, force: t('forceStore') })}
             actions={storeActions(node)}
             panel={['bucket', 'server', 'key'].includes(action) && <StoresPanel {...{ node, action }} />}
         >
@@ -247,8 +247,8 @@ async function deleteSnapshots(where: StoreProps, what: 'snapshot' | 'group', pa
     if (answer) await runChange(title, request(method, { ...params, ...Object.fromEntries(answer) }));
 }
 
-function deletions(where: StoreProps): RowAction[] {
-    const refusal = lacks(`DELETE ${API}/{store}/snapshots`, { ...where });
+function deletions(where: StoreProps, bucket: unknown): RowAction[] {
+    const refusal = lacks(`DELETE ${API}/{store}/snapshots`, { ...where, bucket });
     return [
         {
             name: 'delete',
@@ -311,7 +311,7 @@ function Snapshots({ node, store, own }: StoreProps & { own: Row }) {
             empty={t('noSnapshots')}
             actions={[
                 { name: 'owner', icon: 'lock', label: t('changeOwner'), form },
-                ...(isReadOnly(own) ? [] : deletions({ node, store })),
+                ...(isReadOnly(own) ? [] : deletions({ node, store }, own.bucket)),
             ]}
         />
     );

@@ -25,10 +25,10 @@ const UPLOADED = ['iso', 'vztmpl', 'import'];
 
 const nameOf = (row: Row) => toText(row.volid).replace(/^[^:]*:(.*\/)?/, '');
 
-/** A container's folder has no size of its own. */
+/** The size of a container's folder is its limit, and 0 means that it has none. */
 function sizeOf(row: Row): string {
     const bytes = Number(row.size || row.used || row['approximate-size'] || 0);
-    return bytes > 0 || row.format !== 'subvol' ? formatBytes(bytes) : '–';
+    return bytes > 0 || row.format !== 'subvol' ? formatBytes(bytes) : t('noLimit');
 }
 
 function Transfer({ target }: { target: UploadTarget }) {
