@@ -8,6 +8,7 @@ class Changes(FormCase):
         self.page.act("undo", lambda: self.page.all("li.change", text),
                       lambda entry: entry.find_element("css selector", "header button").click())
         self.page.find("dialog .change")
+        self.page.read_preview()
 
     def test_a_setting_is_undone_unless_it_changed_again(self) -> None:
         rest, page = self.env.rest, self.page
@@ -33,8 +34,8 @@ class Changes(FormCase):
         rest.put(self.env.path("qemu", 7950, "config"), delete="unused0")
         page.open("/guest/7950/changes")
         self.undo("order=scsi0")
-        page.press("Undo", "dialog")
-        page.find(".notice", "vm-7950-disk-0.qcow2 was deleted")
+        page.find("dialog li", "vm-7950-disk-0.qcow2 was deleted")
+        page.find("dialog button:disabled", "Undo")
 
     def test_rows_and_the_datacenter_show_their_changes(self) -> None:
         rest, page = self.env.rest, self.page

@@ -301,7 +301,7 @@ class Hardware(FormCase):
         page.inspect("hardware-unplug-undone")
         self.assertEqual(self.config(7440), before)
         page.open("/guest/7440/changes")
-        page.press("Undo this change")
+        page.press("Undo this action")
         page.find("dialog", "It can lose a removed device at once")
         page.press("Cancel", "dialog")
 

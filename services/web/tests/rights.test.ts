@@ -101,6 +101,45 @@ test('the rules of handlers add to the contract', () => {
     equal(lack('POST /nodes/{node}/launch/qemu', { download: 1 }), 'Datastore.AllocateTemplate /storage');
 });
 
+test('destroying for good needs a privilege of its own, on the path of the deletion', () => {
+    const admin = { '/': held('Sys.Modify', 'Datastore.Allocate') };
+    const deletion = (params: Params) => lack(`DELETE ${VM}`, { vmid: 100, ...params });
+    equal([deletion({ 'for-good': '0' }), deletion({ 'for-good': '1' })], ['', 'Data.Destroy /vms/100']);
+    equal(
+        lack('DELETE /nodes/{node}/storage/{storage}/prunebackups', {
+            storage: 'fast',
+            vmid: 100,
+            'for-good': 1,
+        }),
+        'Data.Destroy /storage/fast',
+    );
+    const changes: Params[] = [{ bin: '9' }, { bin: '2' }, { delete: 'bin' }, { keyboard: 'de' }];
+    equal(
+        changes.map((params) => lack('PUT /cluster/options', { ...params, before: { bin: '7' } }, admin)),
+        ['', 'Data.Destroy /', 'Data.Destroy /', ''],
+    );
+});
+
+test('an entry leaves the bin with the privilege on its guest, its pool or all its storages', () => {
+    const entry = {
+        type: 'qemu',
+        vmid: 100,
+        pool: 'shop',
+        volume: ['fast:vm-100-disk-0', 'slow:vm-100-disk-1'],
+    };
+    const allowed = (...paths: string[]) =>
+        !lack(
+            'DELETE /cluster/bin',
+            entry,
+            Object.fromEntries(paths.map((path) => [path, held('Data.Destroy')])),
+        );
+    equal(
+        [allowed('/vms/100'), allowed('/pool/shop'), allowed('/storage/fast', '/storage/slow')],
+        [true, true, true],
+    );
+    equal([allowed(), allowed('/vms/101'), allowed('/storage/fast')], [false, false, false]);
+});
+
 test('each rule of a handler belongs to methods whose permission has "code"', () => {
     const hasCode = (rule: Rule): boolean =>
         rule.code ?? [...(rule.or ?? []), ...(rule.and ?? [])].some(hasCode);

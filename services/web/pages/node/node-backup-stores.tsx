@@ -142,7 +142,7 @@ function storeActions(node: string): RowAction[] {
             name: 'prune',
             icon: 'snapshot',
             label: t('prune'),
-            refusal: ({ store }) => lacks(`POST ${API}/{store}/prune`, { node, store }),
+            refusal: ({ store, bucket }) => lacks(`POST ${API}/{store}/prune`, { node, store, bucket }),
             run: async (row) => (await import('../backup/backup-prune')).pruneStore(node, toText(row.store)),
             applies: writes,
         },
