@@ -43,7 +43,7 @@ export function logIn(params: Params, method?: string): Promise<Challenge | unde
 export async function changeOwnPassword(params: Params): Promise<void> {
     isReplacingTicket.value = true;
     try {
-        const { ticket } = await request<{ ticket: string }>('PUT /access/password', {
+        const ticket = await request<string>('PUT /access/password', {
             ...params,
             'keep-login': 1,
         });
