@@ -13,7 +13,7 @@ from support.deploy import guests
 from support.namespaces import isolate
 from support.node import NodeEnv
 from support.paths import BUILD, TOP
-from support.rest import TaskError
+from support.rest import ApiError, TaskError
 from support.wait import wait_for
 
 Control = dict[str, Any]
@@ -97,7 +97,9 @@ def key_of(control: Control, path: str, before: list[Control]) -> object:
     if control["href"]:
         return shape_of(control["href"])
     place = "".join(re.findall(r"^/guest/\d+", path)) if control["isShared"] else shape_of(path)
-    return place, shape_of(before[-1]["name"]) if control["inMenu"] else "", shape_of(control["title"] + control["name"])
+    # A menu with boxes stays open, so the last control need not be the one that has opened it.
+    opener = next(one["name"] for one in reversed(before) if not one["inMenu"]) if control["inMenu"] else ""
+    return place, shape_of(opener), shape_of(control["title"] + control["name"])
 
 
 def is_removal(way: tuple[str, list[Control]]) -> bool:
@@ -122,8 +124,8 @@ class Rights(unittest.TestCase):
             self.page.run(SCRIPT, PASSWORD)
         result: dict[str, Any] = self.page.run("return pressControls(...arguments)", address, controls)
         if result["changes"]:
-            # An automatic snapshot that a form has turned on may lock a guest for a moment.
-            wait_for("the tenant's guests", 120, lambda: keep_guests(self.env), 0.5, ignore=(TaskError,))
+            # An automatic snapshot, or a task that has only just begun, may lock a guest for a moment.
+            wait_for("the tenant's guests", 120, lambda: keep_guests(self.env), 0.5, ignore=(ApiError, TaskError))
         return result
 
     def press_all(self, user: str) -> list[str]:
