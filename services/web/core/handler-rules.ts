@@ -95,6 +95,12 @@ function volumeAccess({ volume, storage }: Params): Rule {
     return { or: [on(path, 'Datastore.Allocate'), ...(vmid ? [asOwner] : [])] };
 }
 
+/** The owner of a guest deletes its disks only through the guest. */
+function volumeRemoval({ volume }: Params): Rule {
+    const name = toText(volume);
+    return all(name !== '' && name !== SOME && !name.includes('backup/') && onStorage('Datastore.Allocate'));
+}
+
 const DESTROY = 'Data.Destroy';
 /** The days for which the bin keeps an entry, unless the cluster sets them. */
 export const USUAL_BIN_DAYS = 3;
@@ -168,6 +174,7 @@ export const HANDLER_RULES: [pattern: string, rule: Rule | ((params: Params) => 
     ['POST N/vzdump', BACKUP],
     ['(POST|PUT) /cluster/(backup|jobs/restore-test)(/{id})?', when('storage', onStorage('Datastore.Allocate'))],
     ['(PUT|DELETE) N/storage/{storage}/content/{volume}', volumeAccess],
+    ['DELETE N/storage/{storage}/content/{volume}', volumeRemoval],
     ['GET N/(storage/{storage}/file-restore/.*|vzdump/extractconfig)', volumeAccess],
     ['DELETE N/storage/{storage}/prunebackups', PRUNE],
     ['((POST|PUT|DELETE) /cluster/replication(/{id})?|POST N/replication/{id}/schedule_now)', replication],

@@ -101,6 +101,21 @@ test('the rules of handlers add to the contract', () => {
     equal(lack('POST /nodes/{node}/launch/qemu', { download: 1 }), 'Datastore.AllocateTemplate /storage');
 });
 
+test('the owner of a guest deletes its backups on a storage, but not its disks', () => {
+    const owner = { ...TENANT, '/vms/100': { ...OWNER, ...held('VM.Config.Disk') } };
+    equal(
+        ['fast:backup/vzdump-qemu-100-2026_01_01-00_00_00.vma', 'fast:100/vm-100-disk-0.qcow2'].map(
+            (volume) =>
+                lack(
+                    'DELETE /nodes/{node}/storage/{storage}/content/{volume}',
+                    { storage: 'fast', volume },
+                    owner,
+                ),
+        ),
+        ['', 'Datastore.Allocate /storage/fast'],
+    );
+});
+
 test('destroying for good needs a privilege of its own, on the path of the deletion', () => {
     const admin = { '/': held('Sys.Modify', 'Datastore.Allocate') };
     const deletion = (params: Params) => lack(`DELETE ${VM}`, { vmid: 100, ...params });
