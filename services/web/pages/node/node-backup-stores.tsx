@@ -142,7 +142,7 @@ function storeActions(node: string): RowAction[] {
             name: 'prune',
             icon: 'snapshot',
             label: t('prune'),
-            refusal: ({ store }) => lacks(`POST ${API}/{store}/prune`, { node, store }),
+            refusal: ({ store, bucket }) => lacks(`POST ${API}/{store}/prune`, { node, store, bucket }),
             run: async (row) => (await import('../backup/backup-prune')).pruneStore(node, toText(row.store)),
             applies: writes,
         },
@@ -214,7 +214,7 @@ function Stores({ node }: { node: string }) {
             add={{ ...encryption(), effective: folderDefaults(), absent: () => absentFor({}) }}
             edit={editStore}
             link={(row) => addressOf(node, { store: toText(row.store) })}
-            remove={() => ({ verb: t('remove'), previewed: true })}
+            remove={() => ({ verb: t('remove'), previewed: true, force: t('forceStore') })}
             actions={storeActions(node)}
             panel={['bucket', 'server', 'key'].includes(action) && <StoresPanel {...{ node, action }} />}
         >
@@ -243,12 +243,12 @@ async function deleteSnapshots(where: StoreProps, what: 'snapshot' | 'group', pa
     const params = { ...where, [what]: path };
     const title = `${common('delete')} · ${path}`;
     const preview = (await import('../../ui/preview')).previewedRequest(method, params, path);
-    if (await ask({ title, verb: common('delete'), ...preview }))
-        await runChange(title, request(method, params));
+    const answer = await ask({ title, verb: common('delete'), ...preview });
+    if (answer) await runChange(title, request(method, { ...params, ...Object.fromEntries(answer) }));
 }
 
-function deletions(where: StoreProps): RowAction[] {
-    const refusal = lacks(`DELETE ${API}/{store}/snapshots`, { ...where });
+function deletions(where: StoreProps, bucket: unknown): RowAction[] {
+    const refusal = lacks(`DELETE ${API}/{store}/snapshots`, { ...where, bucket });
     return [
         {
             name: 'delete',
@@ -311,7 +311,7 @@ function Snapshots({ node, store, own }: StoreProps & { own: Row }) {
             empty={t('noSnapshots')}
             actions={[
                 { name: 'owner', icon: 'lock', label: t('changeOwner'), form },
-                ...(isReadOnly(own) ? [] : deletions({ node, store })),
+                ...(isReadOnly(own) ? [] : deletions({ node, store }, own.bucket)),
             ]}
         />
     );
