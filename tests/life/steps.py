@@ -280,8 +280,10 @@ class Step:
         rest.post("/cluster/backup", id="life", vmid=life.vmid, schedule=NEVER, storage="archives")
         try:
             before = self.describe()
-            self.world.finish(life, self.world.begin(life, verb, path, **params))
-            self.world.arm(life, self.point)
+            try:
+                self.world.finish(life, self.world.begin(life, verb, path, **params))
+            finally:  # a refused action has not reached the point
+                self.world.arm(life, self.point)
             kill = self.try_undo()
             while kill and self.try_undo():
                 pass
