@@ -155,6 +155,7 @@ atl_script_test(lab lab_random_zfs life/test_lab_lives.py 3600 --seed=254 zfspoo
 atl_script_test(lab lab_random_lvm life/test_lab_lives.py 3600 --seed=96 lvmthin lvm)
 atl_script_test(lab lab_random_shares life/test_lab_lives.py 3600 --seed=130 nfs cifs iscsi)
 atl_script_test(lab lab_bin life/test_lab_lives.py 3600 --bin lvmthin zfspool lvm nfs cifs)
+atl_script_test(lab lab_undo life/test_lab_lives.py 3600 --undo zfspool lvmthin)
 atl_script_test(lab lab_clones life/test_lab_lives.py 3600 --clones zfs nfs cifs)
 atl_script_test(lab lab_moves machines/test_lab_families.py 3600 Moves)
 atl_script_test(lab lab_storage_faults machines/test_lab_families.py 2400 Faults)

@@ -324,6 +324,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_wireguard": (*ZONES, SDN + "drivers/devices"),
     "lab.lab_conformance": (*DEVICES, *ZFS, *LVM, *BTRFS, "tools/storage-plugin/"),
     "lab.lab_bin": (STORAGE + "drivers/bin", STORAGE + "volumes/bin"),
+    "lab.lab_undo": (COMPUTE + "operation/return", COMPUTE + "operation/swap", STORAGE + "volumes/rpc_bin_overwrite"),
     "lab.lab_life_zfspool": (*DEVICES, *ZFS),
     "lab.lab_life_lvmthin": (*DEVICES, *LVM),
     "lab.lab_life_nfs": (*SHARES, COMPUTE + "drivers/libvirt_apparmor.c"),

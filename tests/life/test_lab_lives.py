@@ -24,7 +24,7 @@ from support.skips import require_root
 from support.storage_lab import KeptRest, StorageLab
 from support.testbed import Testbed
 from support.wait import wait_for_api
-from test_whole_life import kill_a_move, plan, remove_guests, take_step
+from test_whole_life import Planned, kill_a_move, plan, remove_guests, take_step
 from world import CtWorld, VmWorld, World
 
 TARGET, LUN_TARGET, SERVER = "iqn.2026-01.org.example:tank", "iqn.2026-01.org.example:lun", "10.78.0.1"
@@ -300,6 +300,19 @@ def run_returns(storages: LabStorages, vms: LabVms) -> None:
     remove_guests(vms)
 
 
+def run_undos(storages: LabStorages, vms: LabVms) -> None:
+    for world in (vms, LabContainers(storages)):
+        print(f"--- {storages.kind}, {world.kind}, undo", flush=True)
+        life = tell(world, world.create(int(storages.site.rest(1).get("/cluster/nextid"))),
+                    "start, back up, write, snapshot sa, write")
+        for seed, name in enumerate(("undo rollback", "undo restore", "undo deletion")):
+            print(name, flush=True)
+            life = take_step(world, life, Planned(name, seed, "kill"))
+        tell(world, life, "rollback sa")
+        assert world.returns == 3 and world.kills > 0, (world.returns, world.kills)
+        remove_guests(world)
+
+
 def empty_bin(site: Site) -> None:
     site.shell(1, "atoll bin empty --all")
     left = site.shell(1, "zfs list -Ho name -t all; lvs --noheadings -o lv_name; find /srv/nfs /srv/smb /srv/butter")
@@ -349,6 +362,8 @@ def run_lives(site: Site, kind: str, options: argparse.Namespace) -> None:
         check_clones(vms, kind)
     elif options.bin:
         run_returns(storages, vms)
+    elif options.undo:
+        run_undos(storages, vms)
     elif options.seed is not None:
         run_random(storages, vms, options.seed)
     else:
@@ -366,6 +381,7 @@ def main() -> None:
     instead.add_argument("--conformance", action="store_true", help="run the conformance test of the drivers instead")
     instead.add_argument("--clones", action="store_true", help="make fifty linked clones instead")
     instead.add_argument("--bin", action="store_true", help="bring deleted guests back instead")
+    instead.add_argument("--undo", action="store_true", help="take back rollbacks, restores and deletions instead")
     options = parser.parse_args()
     require_root("disk images of the lab")
     lab = StorageLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))

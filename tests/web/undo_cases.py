@@ -22,7 +22,7 @@ class BinCase(FormCase):
     def ids(self) -> list[int]:
         return sorted(int(row["vmid"]) for row in self.env.rest.get(self.env.path("qemu")) if 7930 <= int(row["vmid"]) < 7940)
 
-    def volumes(self) -> list[str]:
+    def spacious_files(self) -> list[str]:
         return [row["volid"] for row in self.env.rest.get(self.env.path("storage", "spacious", "content"))]
 
     def save(self, vmid: int) -> str:
@@ -69,7 +69,7 @@ class Confirmations(BinCase):
         page.find("dialog", "Lost for good")
         page.press("Cancel", "dialog")
         page.find(".notice.failed", "nothing was changed")
-        self.assertIn(volid, self.volumes())
+        self.assertIn(volid, self.spacious_files())
 
 
 class Undo(BinCase):
@@ -142,7 +142,7 @@ class WaysBack(BinCase):
         page.find("td", "early (7936)")
         page.press("Bring it back")
         page.gone("td", f"Backup {volid}")
-        page.wait("the backup", lambda: volid in self.volumes())
+        page.wait("the backup", lambda: volid in self.spacious_files())
 
 
 class Tenants(BinCase):

@@ -218,6 +218,7 @@ static const char *const table[][2] = {
     {"GET /@(version|nodes|pools|storage|cluster/@(options|resources|nextid|tasks|ha/status))", USERS},
     {"GET /cluster/@(events|notes)", USERS},
     {"POST /cluster/changes/{id}/blank", ""},
+    {"POST /cluster/undo", USERS},
     {"* /cluster/@(bin|changes)*", USERS},
     {"* /cluster/backup-info/@(backups|guests)*", USERS},
     {"GET /cluster/@(fleets|desktops|kubernetes|kubernetes-versions)", USERS},
