@@ -100,6 +100,11 @@ class Return(ApiCase):
 
         self.perform("recover", confirm=1, force=1)
         copy = f"/nodes/n1/lxc/{CT + OFFSET}/config"
+        self.assertNotIn("unused0", self.home.get(copy))  # the restore has left mp0 attached
+        self.home.put(copy, mp1="local:0.02,mp=/spare")
+        self.testbed.atoll(1, "ct", "reboot", str(CT + OFFSET))
+        self.home.put(copy, delete="mp1")
+        self.testbed.atoll(1, "ct", "reboot", str(CT + OFFSET))
         self.assertRaisesRegex(TaskError, "unused0 is not part of its backups", self.perform, "return")
         self.home.put(copy, mp0=self.home.get(copy)["mp0"].replace("backup=0", "backup=1"), delete="unused0")
         self.run_inside(1, "echo replacement >/data/mark")

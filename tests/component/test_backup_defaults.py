@@ -363,13 +363,13 @@ class BackupDefaults(NodeCase):
         self.rest.delete(path, force=1)
 
     def test_a_folder_volume_goes_with_its_locked_files(self) -> None:
-        self.make_container(210, rootfs="local:0", unprivileged=0)
-        root = self.volume_of("lxc", 210, "rootfs")
-        self.assertNotIn("used", self.rest.get(self.env.path("storage/local/content"), vmid=210)[0])
-        self.assertNotIn("0 B", self.atoll("storage", "volume", "list", "local", "--vmid", "210", "--output", "table"))
+        self.make_container(219, rootfs="local:0", unprivileged=0)
+        root = self.volume_of("lxc", 219, "rootfs")
+        self.assertNotIn("used", self.rest.get(self.env.path("storage/local/content"), vmid=219)[0])
+        self.assertNotIn("0 B", self.atoll("storage", "volume", "list", "local", "--vmid", "219", "--output", "table"))
         self.shell(f"cd {root}; mkdir locked; touch locked/file log; chattr +i locked/file locked .; chattr +a log")
         self.addCleanup(self.shell, f"chattr -R -f -i -a {os.path.dirname(root)} || true")
-        self.delete("lxc", 210)
+        self.delete("lxc", 219)
         self.shell(f"test ! -e {os.path.dirname(root)}")
 
 

@@ -289,7 +289,12 @@ class BackupStore(unittest.TestCase):
         self.assertNotIn("storage set", self.task("old", "connect", storage="found", namespace="lost"))
         self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", "found", "content"))], [NOON])
 
+    def turn_bin_off(self) -> None:
+        self.env.rest.put("/cluster/options", bin=0)
+        self.addCleanup(self.env.rest.put, "/cluster/options", delete="bin")
+
     def test_space_returns_after_a_prune_and_a_running_backup_keeps_its_chunks(self) -> None:
+        self.turn_bin_off()
         client, folder = self.create("pruned", gc_delay=0), self.folder("pruned")
         disks = [os.urandom(100) for _ in range(3)]
         for day, disk in enumerate(disks):
@@ -369,6 +374,7 @@ class BackupStore(unittest.TestCase):
         self.assertEqual(client.times("100"), times[1:])
 
     def test_pruning_after_a_backup_skips_only_the_snapshot_that_a_restore_reads(self) -> None:
+        self.turn_bin_off()
         client, rest = self.create("busy"), self.env.rest
         # The VM comes first, because a new guest's retention spares the backups of a former one.
         rest.wait(rest.post(self.env.path("qemu"), vmid=100))

@@ -25,6 +25,7 @@ from support.wait import wait_for, wait_for_api
 MIB = 1 << 20
 TINY = 4 / 1024  # GiB
 FOR_GOOD = {"for-good": 1}
+SWAP_POINTS = ("bin-swap-recorded", "bin-swapped")  # test_undo.py kills the task at these
 
 
 class BinCase(NodeCase):
@@ -344,7 +345,7 @@ class Guests(BinCase):
         deleting = {"bin-recorded": [100], "bin-volume-in": [100], "bin-id-freed": [100]}
         restoring = {"bin-id-reserved": [100], "bin-belongings-back": [100], "bin-volume-out": [100], "bin-guest-back": []}
         self.assertEqual({point for point in find_points("services/compute-agent") if point.startswith("bin-")},
-                         {*deleting, *restoring})
+                         {*deleting, *restoring, *SWAP_POINTS})
         for point, kept in {**deleting, **restoring}.items():
             with self.subTest(point):
                 if point in restoring:
@@ -497,7 +498,7 @@ class Volumes(BinCase):
             self.task("qemu/100/snapshot/old/rollback")
         self.assertEqual(self.ids(), [100] * 3)
         self.restore(self.rest.get("/cluster/bin")[-1]["entry"], newid=112)
-        self.assertEqual(self.read(112), {2}, "the oldest state has gone")
+        self.assertEqual(self.read(112), {1}, "the oldest state has stayed")
 
     def test_a_rollback_that_is_killed_before_the_bin_has_the_state_changes_nothing(self) -> None:
         self.make_vm(100, f"one:{TINY},format=qcow2")

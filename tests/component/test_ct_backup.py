@@ -78,6 +78,7 @@ def setUpModule() -> None:
     node.spawn("backup-agent")
     node.spawn("api-gateway", "--listen", "127.0.0.1:8006")
     rest = client("admin@pve", ("/", "Administrator"))
+    node.api("set", "/access/acl", path="/", roles="PVEDataDestroy", tokens="admin@pve!test")
     sh("mkdir -p local/template/cache local/dump; cp busybox.tar.zst local/template/cache; chown -R atoll-storage: local",
        node.top)
     rest.post("/storage", storage="local", type="dir", path=str(top / "local"), content="rootdir,vztmpl,backup")
@@ -442,14 +443,15 @@ class Archives(Case):
         self.ok(self.start_restore(129, volid, rootfs="local:0"))
         self.assertEqual((top / "local/images/129" / volumes(129)[0] / "srv/file").read_bytes(), b"kept\n")
 
-    def test_a_forced_restore_names_an_empty_volume_and_removes_the_snapshots_of_the_old_one(self) -> None:
+    def test_a_forced_restore_keeps_a_volume_without_backups_and_removes_its_snapshots(self) -> None:
         self.create(119, start=0, mp0="local:0.02,mp=/scratch,backup=0")
         volid = self.back_up(119, "local")
         self.ok(rest.post(f"{LXC}/119/snapshot", snapname="old"))
         self.assertIn("@old", str(list((top / "local/images/119").rglob("*"))))
+        mount = rest.get(f"{LXC}/119/config")["mp0"]
         self.ok(upid := self.start_restore(119, volid, force=1))
-        self.assertIn("mp0: the volume 'local:119/vm-119-disk-1.raw' comes back empty", log_of(upid))
-        self.assertEqual(rest.get(f"{LXC}/119/config")["unused0"], "local:119/vm-119-disk-1.raw")
+        self.assertNotIn("comes back empty", log_of(upid))
+        self.assertEqual([rest.get(f"{LXC}/119/config").get(key) for key in ("mp0", "unused0")], [mount, None])
         self.assertNotIn("@old", str(list((top / "local/images/119").rglob("*"))))
 
     def test_owners_survive_in_a_privileged_container_and_with_several_id_ranges(self) -> None:

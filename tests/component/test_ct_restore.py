@@ -78,7 +78,7 @@ class InPlace(Case):
             self.assertTrue(least <= int(re.findall(r"fetched (\d+) bytes", log)[0]) <= most, log)
         self.ok(rest.post(f"{LXC}/150/status/start"))
         self.assertEqual(state(), expected)
-        self.assertEqual(os.listdir(root_of(150) / "mnt/scratch"), [])
+        self.assertEqual(os.listdir(root_of(150) / "mnt/scratch"), ["file"], "no backup has it, so it stays")
 
     def test_an_interrupted_container_stays_locked_until_a_restore_succeeds(self) -> None:
         self.create(151, tags="old")

@@ -168,6 +168,7 @@ class Backups(IdentityCase):
         self.assertEqual(self.former("local", 100), [True, False, True])
         self.atoll("storage", "backup", "prune", "local", "--former", "1")
         self.assertEqual(self.former("local", 100), [False])
+        self.atoll("bin", "empty", "--all")
         self.assertEqual(self.shell(f"ls {self.env.node.state_dir}/local/dump | grep -c 'qemu-100-.*identity'"), "1\n")
 
     def test_a_store_also_keeps_them_apart_by_itself(self) -> None:

@@ -317,6 +317,7 @@ class Storage(unittest.TestCase):
         self.assertRaises(TaskError, env.rest.wait, upid)
         in_use = real / f".atoll-{env.name}-{int(time.time()) + 1:x}0"  # as from a request of the new agent
         in_use.touch()
+        self.addCleanup(in_use.unlink)
         self.assertTrue(leftover.exists())
         env.run("mount", "--bind", str(real), disk)
         wait_for("the leftover to go", 60, lambda: not leftover.exists())

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """One undo takes each everyday mistake back, no token destroys anything for good, and a confirmation binds."""
+import functools
 import json
 import time
 import unittest
@@ -10,7 +11,7 @@ from support.backup_store import StoreClient
 from support.cases import Row, finish_task
 from support.rest import ADMIN, Rest, TaskError, warnings_of
 from support.wait import wait_for_api
-from test_bin import FOR_GOOD, TINY, BinCase
+from test_bin import FOR_GOOD, SWAP_POINTS, TINY, BinCase
 
 DISK = f"one:{TINY},format=qcow2"
 
@@ -174,6 +175,22 @@ class Guests(UndoCase):
         self.task("qemu/100/snapshot/old/rollback", **FOR_GOOD)
         self.restore(self.rest.get("/cluster/bin")[0]["entry"], replace=1)
         self.assertEqual(self.read(100), {1})
+
+    def test_a_killed_return_leaves_one_of_the_two_guests_whole(self) -> None:
+        for point in SWAP_POINTS:
+            before = self.restore_over()
+            action = self.rest.get("/cluster/changes", object="guest/100")[0]["call"]
+            self.arm("compute-agent", point)
+            with self.assertRaisesRegex(TaskError, "interrupted"):
+                self.undo()
+            self.wait_settled()
+            self.assertEqual(self.read(100), {2 if point == "bin-swapped" else 1})
+            again = functools.partial(self.rest.post, "/cluster/undo", id=action)
+            finish_task(self.rest, wait_for_api("the repair", 60, again))
+            wait_for_api("the other guest's volume in the bin", 60, lambda: len(self.volumes("one")) == 2)
+            self.assertEqual((self.state(), self.read(100), self.ids()), (before, {2}, [100]))
+            self.rest.delete("/cluster/backup/own")
+            self.tearDown()
 
     def test_deleting_the_wrong_restore_first_loses_no_volume(self) -> None:
         before = self.restore_over()

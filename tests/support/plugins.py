@@ -16,7 +16,7 @@ def install_plugins(state_dir: str) -> str:
     folder = os.path.join(state_dir, "storage-worker", "plugins")
     os.makedirs(folder, exist_ok=True)
     for name, source in (("loop", EXAMPLE), ("loop.py", EXAMPLE), ("strict", STRICT), ("group", GROUP)):
-        shutil.copy(source, os.path.join(folder, name))
+        os.replace(shutil.copy(source, folder + "/.new"), os.path.join(folder, name))  # the old file may be running
     return folder
 
 
