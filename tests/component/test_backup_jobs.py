@@ -287,6 +287,8 @@ class BackupJobs(unittest.TestCase):
         self.assertEqual(self.rest.get(self.env.path("tasks", waiting, "status"))["status"], "running")
 
     def test_pruning_removes_the_logs_of_older_failed_backups(self) -> None:
+        self.rest.put("/cluster/options", bin=0)  # otherwise what a token prunes waits there
+        self.addCleanup(self.rest.put, "/cluster/options", delete="bin")
         self.dump.mkdir(exist_ok=True)
         for target in ({"storage": "backups"}, {"dumpdir": str(self.dump)}):
             for file in self.dump.glob("*"):
