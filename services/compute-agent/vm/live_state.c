@@ -75,8 +75,16 @@ static void on_refreshed(struct compute_job *job)
     struct refresh_op *refresh_op = (struct refresh_op *)job;
     if (refresh_op->sampled)
         compute_vm_store_samples(refresh_op->samples, refresh_op->count, refresh_op->qemu);
-    if (refresh_op->request != NULL)
+    /* A sample from before this job may have replaced the state that the job has confirmed. */
+    const bool is_outdated = job->code == ATL_OK && !refresh_op->sampled &&
+                             compute_vm_state(refresh_op->qemu, refresh_op->vmid) != refresh_op->cached_state;
+    if (refresh_op->request != NULL && is_outdated) {
+        atl_request_hold(refresh_op->request, 0, NULL, NULL);
+        compute_vm_refresh_state(refresh_op->qemu, refresh_op->request, refresh_op->input, refresh_op->vmid,
+                                 refresh_op->then);
+    } else if (refresh_op->request != NULL) {
         continue_request(refresh_op); /* also after an error */
+    }
     free_refresh(refresh_op);
 }
 
