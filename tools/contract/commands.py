@@ -21,9 +21,9 @@ REPORTS = set("""balance changelog config cpusets df graph health index journal 
     showcmd smart status syslog tree version why""".split())
 # The command line calls these by itself.
 INTERNAL = {"LocalAssertion", "AddAuditEntry"}
-# A site exists before this command, so nobody creates it. The update of a fleet replaces guests, which `set` never does.
+# A site exists before this command, so nobody creates it. An update replaces guests or their software, which `set` never does.
 # Other tools for Kubernetes also name this command after its file.
-EXCEPTIONS = {"site add", "fleet update", "kubernetes kubeconfig"}
+EXCEPTIONS = {"site add", "fleet update", "lxc update", "qemu update", "kubernetes kubeconfig"}
 SHORT_NOUNS = {"qemu": "vm", "lxc": "ct"}
 
 
