@@ -22,6 +22,7 @@ struct backup_run {
     struct atl_buf log;          /* of that guest */
     struct atl_buf summary;      /* one line for each guest */
     struct atl_buf details;      /* the logs of the failed guests */
+    int64_t retention_changed;   /* the last change of the retention; 0: not read yet; -1: none */
     size_t done;
     size_t failed;
     struct atl_error first_failure;

@@ -6,6 +6,7 @@
 #include "atoll/backup/v1/assist.msg.h"
 #include "atoll/backup/v1/guest.msg.h"
 #include "atoll/backup/v1/place.msg.h"
+#include "atoll/changes/v1/changes.msg.h"
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/store/v1/store.msg.h"
@@ -14,6 +15,8 @@
 #include "jobs/run.h"
 #include "pure/storage/archive_name.h"
 #include "task/undone.h"
+
+constexpr int RETENTION_MEMORY_S = 30 * 86400;
 
 /* The backup of one guest. For the phases of the job, it has only `run` and `place`. */
 struct dump {
@@ -157,6 +160,39 @@ static Atoll__Backup__V1__FinishFolderRequest folder_request(const struct dump *
     return request;
 }
 
+/* Returns the time of the object's last recent change of `prune-backups`, or -1. An unread record counts as a
+ * change. */
+static int64_t find_retention_change(struct backup_run *run, const char *kind, const char *name)
+{
+    const int64_t now = atl_clock_wall_seconds();
+    auto request = pb_changes_find_setting_request();
+    const void *output = NULL;
+    struct atl_error error = {};
+    request.object = atl_arena_format(&run->turn_arena, "%s/%s", kind, name);
+    request.since = now - RETENTION_MEMORY_S;
+    pb_changes_find_setting_request_set_key(&request, "prune-backups");
+    if (backup_run_call(run, &atl_rpc_changes_v1_Changes_FindSetting, &request.base, &output, &error) !=
+        ATL_OK) {
+        backup_run_log(run, "INFO",
+                       "pruned backups go into the bin, because the record of changes cannot be read: %s",
+                       error.text);
+        return now;
+    }
+    const Atoll__Changes__V1__FindSettingReply *found = output;
+    return found->has_time ? found->time : -1;
+}
+
+static int64_t read_retention_change(struct backup_run *run)
+{
+    if (run->retention_changed == 0) {
+        const int64_t of_storage = find_retention_change(run, "storage", run->options->storage);
+        const int64_t of_job =
+            run->spec->job != NULL ? find_retention_change(run, "job", run->spec->job) : -1;
+        run->retention_changed = of_job > of_storage ? of_job : of_storage;
+    }
+    return run->retention_changed;
+}
+
 static enum atl_code prune(const struct dump *dump, struct atl_error *err)
 {
     struct backup_run *run = dump->run;
@@ -174,6 +210,7 @@ static enum atl_code prune(const struct dump *dump, struct atl_error *err)
     pb_backup_prune_guest_request_set_kind(&request, run->guest.kind);
     request.vmid = run->guest.vmid;
     request.retention = retention;
+    pb_backup_prune_guest_request_set_retention_changed(&request, read_retention_change(run));
     ATL_TRY(backup_run_call(run, &atl_rpc_backup_v1_BackupPlaces_PruneGuest, &request.base, &output, err));
     const Atoll__Backup__V1__ListBackupsReply *removed = output;
     for (size_t i = 0; i < removed->n_backup; i++)

@@ -246,8 +246,50 @@ static void get_change(struct config_changes *changes, struct atl_request *reque
     config_changes_find(changes, request, in->id, send_found, NULL);
 }
 
+/* --- the last change of a setting --- */
+
+struct setting_search {
+    struct config_change_scan scan;
+    const Atoll__Changes__V1__FindSettingRequest *in;
+    Atoll__Changes__V1__FindSettingReply reply;
+};
+
+static bool visit_for_setting(const struct config_found_change *found, void *user)
+{
+    struct setting_search *op = user;
+    const Atoll__Changes__V1__Entry *entry = found->stored->entry;
+    if (entry->time < op->in->since || strcmp(entry->action, "change") != 0)
+        return false;
+    for (size_t i = 0; i < entry->n_difference; i++)
+        if (strcmp(entry->difference[i]->key, op->in->key) == 0)
+            pb_changes_find_setting_reply_set_time(&op->reply, entry->time);
+    return !op->reply.has_time;
+}
+
+static void send_setting(void *user)
+{
+    struct setting_search *op = user;
+    (void)atl_request_reply(op->scan.request, &op->reply.base);
+}
+
+static void find_setting(struct config_changes *changes, struct atl_request *request,
+                         const Atoll__Changes__V1__FindSettingRequest *in)
+{
+    struct setting_search *op = atl_arena_new(atl_request_arena(request), struct setting_search);
+    *op = (struct setting_search){
+        .scan = {.request = request,
+                 .query = {.object = in->object, .before = {.revision = {UINT64_MAX, UINT64_MAX}}},
+                 .visit = visit_for_setting,
+                 .end = send_setting,
+                 .user = op},
+        .in = in,
+        .reply = pb_changes_find_setting_reply()};
+    config_changes_catch_up(changes);
+    config_changes_scan(changes, &op->scan);
+}
+
 ATL_HANDLERS(changes_v1_Changes, struct config_changes, .ListChanges_try = list_changes,
-             .GetChange = get_change, .UndoChange = config_changes_handle_undo,
+             .GetChange = get_change, .FindSetting = find_setting, .UndoChange = config_changes_handle_undo,
              .UndoActions_try = config_changes_handle_undo_actions,
              .UndoActionsPreview_try = config_changes_handle_undo_actions,
              .Plan_try = config_changes_handle_plan, .Sign_try = config_changes_handle_sign,

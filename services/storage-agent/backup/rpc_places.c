@@ -196,19 +196,24 @@ struct guest_pruning { /* in the job's arena */
 };
 
 /*
- * A job's ordinary prune removes one backup for the one that it has made, and skips the bin. More go only if
- * the retention was shortened. An API token could repeat its backup until no older one is left.
+ * A job's ordinary prune removes one backup for the one that it has made, and skips the bin. It is not
+ * ordinary if it removes more, or one that was made under another retention. An API token could repeat its
+ * backup until no older one is left.
  */
-static bool prunes_into_bin(const struct guest_pruning *op)
+static bool prunes_into_bin(const struct guest_pruning *op, int64_t retention_changed)
 {
     const struct storage_backups *backups = op->backups;
     struct atl_upid task;
     size_t marked = 0;
-    for (size_t i = 0; i < backups->count; i++)
+    bool is_ordinary = true;
+    for (size_t i = 0; i < backups->count; i++) {
         marked += backups->items[i].mark == STORAGE_REMOVE;
+        is_ordinary &= backups->items[i].mark != STORAGE_REMOVE || backups->items[i].time > retention_changed;
+    }
     const bool is_by_token =
         atl_upid_from_text(op->deletion.task ?: "", &task, NULL) == ATL_OK && strchr(task.user, '!') != NULL;
-    return marked > (is_by_token ? 0U : 1U) && storage_check_may_delete(backups->storage, NULL) == ATL_OK &&
+    return marked > (is_ordinary && !is_by_token ? 1U : 0U) &&
+           storage_check_may_delete(backups->storage, NULL) == ATL_OK &&
            storage_bin_judge_files(&op->deletion, storage_bin_marked_bytes(backups->items, backups->count)) ==
                ATL_BIN_IS_KEPT;
 }
@@ -223,7 +228,7 @@ static void prune_guest(struct storage_job *job)
     if (job->driver == &storage_driver_pbs) /* a backup to it has just ended */
         pbs_note_answer(job->storage);
     job->code = storage_backups_list(backups, retention, &job->err);
-    const bool uses_bin = job->code == ATL_OK && prunes_into_bin(op);
+    const bool uses_bin = job->code == ATL_OK && prunes_into_bin(op, prune->retention_changed);
     const enum atl_code kept = uses_bin
                                    ? storage_bin_keep_backups(&op->deletion, backups->items, backups->count,
                                                               &job->arena, &(struct atl_list){}, &job->err)
