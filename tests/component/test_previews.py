@@ -229,13 +229,19 @@ class Generated(PreviewCase):
         self.task("backup-stores", store="vault", path=f"{self.env.node.state_dir}/vault")
         return {"store": "vault"}
 
-    def case_deletesnapshots(self, _: str) -> Row:
-        self.task("backup-stores", store="shelf", path=f"{self.env.node.state_dir}/shelf")
-        self.addCleanup(self.rest.delete, self.env.path("backup-stores", "shelf"))
-        client = StoreClient(self.env.node.address, 8007, "shelf", *self.env.token.split("="))
+    def fill_store(self, store: str) -> str:
+        self.task("backup-stores", store=store, path=f"{self.env.node.state_dir}/{store}")
+        self.addCleanup(self.rest.delete, self.env.path("backup-stores", store))
+        client = StoreClient(self.env.node.address, 8007, store, *self.env.token.split("="))
         for name, when in (("1", 1000), ("1", 2000), ("10", 1000)):
             client.back_up(name, when, bytes(4096))
-        return {"store": "shelf", "group": "vm/1"}
+        return store
+
+    def case_deletesnapshots(self, _: str) -> Row:
+        return {"store": self.fill_store("shelf"), "group": "vm/1"}
+
+    def case_datastore_prune(self, _: str) -> Row:
+        return {"store": self.fill_store("pruned"), "prune-backups": "keep-last=1"}
 
     def case_deletejob(self, _: str) -> Row:
         """A single node has no valid target, so the job enters the file directly. backup-agent would add a missing source."""

@@ -15,7 +15,7 @@ from botocore.exceptions import ClientError
 from .backup_store import StoreClient, pbsblob
 from .commands import run
 from .node import NodeEnv
-from .rest import ApiError, TaskError
+from .rest import ADMIN, ApiError, Rest, TaskError
 from .s3 import SECRET_KEY, Provider
 from .snapshots import key_file
 from .wait import wait_for
@@ -245,6 +245,12 @@ class ProviderCases(unittest.TestCase):
         path, paths = site.path("paid", "snapshots"), site.snapshots("paid", "snapshot")
         self.assertIn("is locked until", site.rest.delete(path, group="vm/10", preview=1)["refusals"][0]["text"])
         self.assertEqual([item["name"] for item in site.rest.delete(path, group="vm/1", preview=1)["lost"]], paths[1::-1])
+        pruned = site.rest.post(site.path("paid", "prune"), preview=1, **{"prune-backups": "keep-last=1"})
+        self.assertEqual([item["name"] for item in pruned["lost"] if item["name"].startswith("vm/1/")], paths[:1])
+        token = site.rest.post(f"/access/users/{ADMIN}/token/careful", privsep=0)
+        careful = Rest(site.env.node.url, site.env.ca, f"{token['full-tokenid']}={token['value']}")
+        with self.fails("Data.Destroy"):
+            careful.delete(path, group="vm/1")
         site.attach("paid-view", "paid")
         for cause, store, params in (("is locked until", "paid", {"group": "vm/10"}), ("has no group", "paid", {"group": "vm"}),
                                      ("either snapshot or group", "paid", {}),

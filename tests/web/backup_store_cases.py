@@ -49,7 +49,7 @@ class BackupStoreCases(BrowserCase):
         page.find("dialog p", "removes 1 backup of 4")
         self.assertEqual([item.text for item in page.all("dialog li")], ["vm/100/2026-01-31T12:00:00Z"])
         self.assertEqual(len(env.rest.get(f"{path}/snapshots")), 4)
-        self.assertNotIn("prune-status", env.rest.get(path))  # a dry run must not hide an overdue job
+        self.assertNotIn("prune-status", env.rest.get(path))  # a preview must not hide an overdue job
         page.agree("Prune", "pruned")
         page.find(".notice", "Prune · pruned: done")
         self.assertEqual(len(env.rest.get(f"{path}/snapshots")), 3)

@@ -4,9 +4,11 @@
 #include <unistd.h>
 
 #include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
 #include "core/store/deletion.h"
 #include "io/process.h"
 #include "pure/codec/codec.h"
+#include "pure/codec/pack.h"
 #include "pure/codec/preview.h"
 #include "pure/guest/bin.h"
 #include "store/stores.h"
@@ -23,8 +25,7 @@ struct backup_query { /* lives as long as the request */
     struct atl_request *request;
     struct atl_process *process;
     Atoll__Datastore__V1__ListReply list; /* the stores to measure; empty for other queries */
-    const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion; /* the request is its preview; or NULL */
-    uint32_t bin_days;                                            /* of the deletion */
+    const Atoll__Datastore__V1__Job *job; /* the request is its preview; or NULL */
     bool asks_provider;
 };
 
@@ -51,26 +52,30 @@ static void reply_usage(struct backup_query *query, const Atoll__Datastore__V1__
     (void)atl_request_reply(query->request, reply);
 }
 
-static void reply_with_deletion(struct backup_query *query, const Atoll__Datastore__V1__SnapshotsReply *all)
+static void reply_with_foresight(struct backup_query *query, const Atoll__Datastore__V1__Foresight *foresight)
 {
-    struct atl_preview preview = {.arena = atl_request_arena(query->request)};
-    struct atl_error error = {0};
-    if (backup_deletion_judge(query->deletion, all, atl_clock_wall_seconds(), &error) != ATL_OK) {
+    struct atl_error error = {};
+    if (query->job->deletion != NULL && backup_deletion_judge(query->job->deletion, foresight->snapshots,
+                                                              atl_clock_wall_seconds(), &error) != ATL_OK) {
         atl_request_fail(query->request, &error, NULL);
         return;
     }
-    for (size_t i = 0; i < all->n_entry; i++)
-        if (backup_deletion_names(query->deletion, all->entry[i]->snapshot ?: ""))
-            atl_preview_add_removed(
-                &preview,
-                (struct atl_preview_item){
-                    .code = "store-snapshot",
-                    .name = all->entry[i]->snapshot,
-                    .size_bytes = all->entry[i]->size,
-                    .time = all->entry[i]->time,
-                    .source = query->bin_days > 0 ? "bin" : NULL,
-                    .until =
-                        query->bin_days > 0 ? atl_bin_expiry(atl_clock_wall_seconds(), query->bin_days) : 0});
+    struct atl_preview preview = {.arena = atl_request_arena(query->request)};
+    struct atl_preview_item item = {.code = "store-snapshot"};
+    if (query->job->bin_days > 0 && foresight->is_almost_full) {
+        item.cause = atl_bin_fate_to_cause(ATL_BIN_IS_TOO_FULL);
+    } else if (query->job->bin_days > 0) {
+        item.source = "bin";
+        item.until = atl_bin_expiry(atl_clock_wall_seconds(), query->job->bin_days);
+    }
+    for (size_t i = 0; i < foresight->snapshots->n_entry; i++) {
+        const Atoll__Datastore__V1__Snapshot *row = foresight->snapshots->entry[i];
+        item.name = row->snapshot ?: "";
+        item.size_bytes = row->size;
+        item.time = row->time;
+        if (query->job->deletion == NULL || backup_deletion_names(query->job->deletion, item.name))
+            atl_preview_add_removed(&preview, item);
+    }
     (void)atl_request_reply(query->request, &atl_preview_answer(&preview)->base);
 }
 
@@ -79,8 +84,8 @@ static void finish_query(struct backup_query *query, const ProtobufCMessage *out
 {
     if (query->list.n_entry > 0)
         reply_usage(query, (const void *)output, error);
-    else if (output != NULL && query->deletion != NULL)
-        reply_with_deletion(query, (const void *)output);
+    else if (output != NULL && query->job != NULL)
+        reply_with_foresight(query, (const void *)output);
     else if (output != NULL)
         (void)atl_request_reply(query->request, output);
     else
@@ -98,8 +103,8 @@ static void on_query_end(const struct atl_process_end *end, void *user)
         query->list.n_entry > 0 ? &atl_msg_datastore_v1_ListReply : atl_request_rpc(query->request)->output;
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
-    if (query->deletion != NULL)
-        table = &atl_msg_datastore_v1_SnapshotsReply;
+    if (query->job != NULL)
+        table = &atl_msg_datastore_v1_Foresight;
     if (end->exit_status == 0 && !end->truncated)
         output = atl_unpack(table, end->output, end->output_size, atl_request_arena(query->request));
     if (query->asks_provider && end->timed_out)
@@ -117,7 +122,13 @@ static void on_query_end(const struct atl_process_end *end, void *user)
 static void start_query(struct backup_query *query, const char *const *argv, atl_ns timeout)
 {
     struct backup_stores *stores = query->stores;
-    const struct atl_process_options options = {.argv = argv, .capture = 12 << 20, .timeout = timeout};
+    struct atl_process_options options = {.argv = argv, .capture = 12 << 20, .timeout = timeout};
+    if (query->job != NULL) {
+        uint8_t *bytes = atl_arena_array(atl_request_arena(query->request), uint8_t,
+                                         protobuf_c_message_get_packed_size(&query->job->base));
+        options.input_size = protobuf_c_message_pack(&query->job->base, bytes);
+        options.input = (const char *)bytes;
+    }
     struct atl_error error = {0};
     size_t count = 0;
     for (const struct backup_query *other = stores->queries; other != NULL; other = other->next)
@@ -150,15 +161,12 @@ void backup_query_provider(struct backup_stores *stores, struct atl_request *req
     start_query(query, argv, PROVIDER_TIMEOUT);
 }
 
-void backup_query_deletion(struct backup_stores *stores, struct atl_request *request,
-                           const Atoll__Datastore__V1__Store *store,
-                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion, uint32_t bin_days)
+void backup_query_removal(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__Job *job)
 {
     struct backup_query *query = new_query(stores, request);
-    query->deletion = deletion;
-    query->bin_days = bin_days;
-    start_query(query, (const char *const[]){stores->program, "snapshots", store->path, NULL},
-                SNAPSHOTS_TIMEOUT);
+    query->job = atl_repack(&job->base, &atl_msg_datastore_v1_Job, atl_request_arena(request));
+    start_query(query, (const char *const[]){stores->program, "foresee", NULL}, SNAPSHOTS_TIMEOUT);
 }
 
 /* `only` NULL: all stores that the user may see. */

@@ -167,8 +167,11 @@ static void start_job(struct backup_stores *stores, struct atl_request *request,
         error.code = atl_retention_parse(job->prune->prune_backups, &retention, &error);
     if (error.code == ATL_OK && job->prune != NULL && !job->prune->dry_run)
         error.code = plan_bin(stores, request, job, job->prune->for_good, &error);
-    if (error.code != ATL_OK)
+    if (error.code != ATL_OK ||
+        (atl_request_is_preview(request) && backup_s3_check_job(stores->file, job, &error) != ATL_OK))
         atl_request_fail(request, &error, NULL);
+    else if (atl_request_is_preview(request))
+        backup_query_removal(stores, request, job);
     else
         backup_job_reply(stores, request, atl_task_owner(request), job);
 }
@@ -221,7 +224,7 @@ static void handle_delete_snapshots(struct backup_stores *stores, struct atl_req
         backup_s3_check_job(stores->file, &job, &error) != ATL_OK)
         atl_request_fail(request, &error, NULL);
     else if (atl_request_is_preview(request))
-        backup_query_deletion(stores, request, job.store, in, job.bin_days);
+        backup_query_removal(stores, request, &job);
     else
         backup_job_reply(stores, request, atl_task_owner(request), &job);
 }
@@ -281,7 +284,8 @@ ATL_HANDLERS(datastore_v1_Datastores, struct backup_stores, .List = backup_handl
              .Get = backup_handle_get_store, .ListSnapshots = backup_handle_list_snapshots,
              .Create = handle_create, .Connect = handle_connect, .Update = handle_update,
              .Delete = handle_delete, .DeletePreview = handle_delete, .Collect = handle_collect,
-             .DeleteSnapshots = handle_delete_snapshots, .DeleteSnapshotsPreview = handle_delete_snapshots,
+             .PrunePreview = handle_prune, .DeleteSnapshots = handle_delete_snapshots,
+             .DeleteSnapshotsPreview = handle_delete_snapshots,
              .RestoreSnapshots_try = handle_restore_snapshots, .Verify = handle_verify, .Prune = handle_prune,
              .Refresh = handle_refresh, .CreateBucketSync = backup_handle_create_bucket_sync,
              .ChangeOwner_try = handle_change_owner, .ListSyncs = backup_handle_list_syncs,

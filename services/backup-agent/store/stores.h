@@ -119,10 +119,9 @@ enum atl_code backup_check_remote(const struct backup_stores *stores, const char
 /* Answers with the abilities of a bucket or, for NULL, with the buckets of the endpoint. */
 void backup_query_provider(struct backup_stores *stores, struct atl_request *request, const char *endpoint,
                            const char *bucket, const char *prefix);
-/* Answers the preview of a deletion. `deletion` lives as long as the request. */
-void backup_query_deletion(struct backup_stores *stores, struct atl_request *request,
-                           const Atoll__Datastore__V1__Store *store,
-                           const Atoll__Datastore__V1__DeleteSnapshotsRequest *deletion, uint32_t bin_days);
+/* Answers the preview of a deletion or a prune. */
+void backup_query_removal(struct backup_stores *stores, struct atl_request *request,
+                          const Atoll__Datastore__V1__Job *job);
 void backup_queries_done(struct backup_stores *stores);
 
 #endif

@@ -48,13 +48,6 @@ export function lockOutCause(message: string): string {
     return /(the change would cut .*)\. Allow that address first/s.exec(message)?.[1] ?? message;
 }
 
-/** Reads the log of a store's prune with dry-run. Returns undefined unless its list agrees with its last line. */
-export function readDryPrune(lines: string[]): { removed: string[]; total: number } | undefined {
-    const removed = lines.flatMap((line) => /\bwould remove (\S+)$/.exec(line)?.[1] ?? []);
-    const sum = /\bwould remove (\d+) of (\d+) snapshots$/m.exec(lines.join('\n'));
-    return sum && Number(sum[1]) === removed.length ? { removed, total: Number(sum[2]) } : undefined;
-}
-
 /**
  * Finds the sentence of the server among English templates such as "rule {{pos}} of {{file}}". The first that fits
  * counts. Returns its key and its values.

@@ -17,6 +17,8 @@ enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__J
  */
 enum atl_code backup_print_usage(char *const *paths, struct atl_error *err);
 enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err);
+/* Reads a packed Job with a deletion or a prune from standard input, and writes its Foresight. */
+enum atl_code backup_print_foresight(struct atl_error *err);
 /* Writes the packed answer of backup_s3_answer_query(). */
 enum atl_code backup_print_provider(const struct backup_s3_query *query, struct atl_error *err);
 

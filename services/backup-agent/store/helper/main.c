@@ -75,6 +75,8 @@ int main(int argc, char **argv)
         const struct backup_s3_query query = {argv[2], argv[3], argv[4], argc == 6 ? argv[5] : NULL};
         return report_result(backup_print_provider(&query, &error), &error);
     }
+    if (argc == 2 && strcmp(argv[1], "foresee") == 0)
+        return report_result(backup_print_foresight(&error), &error);
     bool wants_usage = argc >= 3 && strcmp(argv[1], "usage") == 0;
     if (!wants_usage && (argc != 3 || !is_folder_command(argv[1]))) {
         bool wants_help = argc == 2 && strcmp(argv[1], "--help") == 0;

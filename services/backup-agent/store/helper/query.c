@@ -3,8 +3,13 @@
 #include <unistd.h>
 
 #include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
 #include "core/store/marks.h"
+#include "pure/codec/pack.h"
 #include "store/helper/helper.h"
+#include "store/work/bin.h"
+
+constexpr int JOB_BYTES_MAX = 1 << 20;
 
 static enum atl_code print_message(const ProtobufCMessage *message, struct atl_error *err)
 {
@@ -73,28 +78,87 @@ static Atoll__Datastore__V1__Snapshot *describe_snapshot(const struct backup_sto
     return row;
 }
 
-enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err)
+static enum atl_code list_snapshots(const struct backup_store *store, struct atl_arena *arena,
+                                    Atoll__Datastore__V1__SnapshotsReply *reply, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct backup_scope all = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
-    auto reply = pb_datastore_snapshots_reply();
     struct backup_refs groups;
     size_t capacity = 0;
     BACKUP_LEDGER_FILE_AT_EXIT struct backup_ledger_file ledger = {0};
     ATL_TRY(backup_ledger_file_init(&ledger, store->fd, err));
-    ATL_TRY(backup_group_list(store, &all, &arena, &groups, err));
+    ATL_TRY(backup_group_list(store, &all, arena, &groups, err));
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
-        const char *owner = backup_group_read(store, &groups.items[i], "owner", &arena);
+        const char *owner = backup_group_read(store, &groups.items[i], "owner", arena);
         struct backup_refs snapshots;
-        code = backup_snapshot_list(store, &groups.items[i], &arena, &snapshots, err);
+        code = backup_snapshot_list(store, &groups.items[i], arena, &snapshots, err);
         for (size_t k = 0; k < snapshots.count; k++) {
-            Atoll__Datastore__V1__Snapshot *row = describe_snapshot(store, &snapshots.items[k], &arena);
+            Atoll__Datastore__V1__Snapshot *row = describe_snapshot(store, &snapshots.items[k], arena);
             row->locked_until = backup_ledger_file_find_lock(&ledger, &snapshots.items[k]);
             row->has_locked_until = row->locked_until != 0;
             pb_datastore_snapshot_set_owner(row, owner);
-            pb_datastore_snapshots_reply_add_entry(&reply, &arena, &capacity, row);
+            pb_datastore_snapshots_reply_add_entry(reply, arena, &capacity, row);
         }
     }
-    return code == ATL_OK ? print_message(&reply.base, err) : code;
+    return code;
+}
+
+enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {};
+    auto reply = pb_datastore_snapshots_reply();
+    ATL_TRY(list_snapshots(store, &arena, &reply, err));
+    return print_message(&reply.base, err);
+}
+
+struct foreseen_prune {
+    const struct backup_store *store;
+    struct backup_ledger_file *ledger;
+    struct atl_arena *arena;
+    Atoll__Datastore__V1__SnapshotsReply *reply;
+    size_t capacity;
+};
+
+static enum atl_code note_removal(void *user, const struct backup_ref *ref, struct atl_error *)
+{
+    struct foreseen_prune *op = user;
+    if (backup_ledger_file_find_lock(op->ledger, ref) >= atl_clock_wall_seconds())
+        return ATL_OK;
+    Atoll__Datastore__V1__Snapshot *row = describe_snapshot(op->store, ref, op->arena);
+    pb_datastore_snapshot_copy_ns(row, op->arena, ref->ns);
+    pb_datastore_snapshots_reply_add_entry(op->reply, op->arena, &op->capacity, row);
+    return ATL_OK;
+}
+
+/* Runs the prune itself, with a removal that only takes notes. */
+static enum atl_code list_pruned(const struct backup_store *store, const Atoll__Datastore__V1__Job *job,
+                                 struct atl_arena *arena, Atoll__Datastore__V1__SnapshotsReply *reply,
+                                 struct atl_error *err)
+{
+    BACKUP_LEDGER_FILE_AT_EXIT struct backup_ledger_file ledger = {};
+    struct foreseen_prune op = {.store = store, .ledger = &ledger, .arena = arena, .reply = reply};
+    ATL_TRY(backup_ledger_file_init(&ledger, store->fd, err));
+    return backup_prune_for_job(
+        &(struct backup_work){.store = store, .is_quiet = true, .remove_snapshot = note_removal, .user = &op},
+        job, err);
+}
+
+enum atl_code backup_print_foresight(struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {};
+    ATL_BUF_AT_EXIT struct atl_buf input = {};
+    BACKUP_STORE_AT_EXIT struct backup_store store = {};
+    auto foresight = pb_datastore_foresight();
+    const Atoll__Datastore__V1__Job *job =
+        atl_fs_read_fd(STDIN_FILENO, JOB_BYTES_MAX, &input)
+            ? (const void *)atl_unpack(&atl_msg_datastore_v1_Job, input.data, input.length, &arena)
+            : NULL;
+    if (job == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "standard input has no valid job");
+    ATL_TRY(backup_store_init(&store, job->store->path, err));
+    foresight.snapshots = pb_datastore_snapshots_reply_new(&arena);
+    foresight.is_almost_full = backup_bin_lacks_room(&store);
+    ATL_TRY(job->prune != NULL ? list_pruned(&store, job, &arena, foresight.snapshots, err)
+                               : list_snapshots(&store, &arena, foresight.snapshots, err));
+    return print_message(&foresight.base, err);
 }

@@ -15,7 +15,7 @@
 constexpr int NAMED_MAX = 100; /* snapshots that a record lists */
 constexpr int SMALL_FILE_MAX = 4096;
 
-static bool is_almost_full(const struct backup_store *store)
+bool backup_bin_lacks_room(const struct backup_store *store)
 {
     struct backup_usage usage = {};
     return backup_store_usage(store, &usage, NULL) == ATL_OK &&
@@ -107,7 +107,7 @@ enum atl_code backup_bin_run(const struct backup_work *work, const Atoll__Datast
 {
     const char *retention = job->store->settings->prune_backups ?: "";
     const bool is_ordinary = job->is_scheduled && has_pruned_with(work->store, retention);
-    const bool is_kept = job->bin_days > 0 && !is_ordinary && !is_almost_full(work->store);
+    const bool is_kept = job->bin_days > 0 && !is_ordinary && !backup_bin_lacks_room(work->store);
     if (job->bin_days > 0 && !is_ordinary && !is_kept)
         backup_work_log(work, "the snapshots are deleted for good, because the store is almost full");
     ATL_TRY(is_kept ? remove_into_bin(work, job, removal, err) : removal(work, job, err));
@@ -221,7 +221,7 @@ enum atl_code backup_bin_tidy(const struct backup_work *work, struct atl_error *
     ATL_TRY(atl_task_bus(work->task, &bus, err));
     ATL_TRY(atl_bin_list_wait(bus, &arena, &bin, err));
 
-    const bool needs_space = is_almost_full(work->store);
+    const bool needs_space = backup_bin_lacks_room(work->store);
     for (size_t i = 0; i < ids.count; i++) {
         struct atl_bin_entry *entry = atl_bin_find(&bin, ids.items[i]);
         if (entry != NULL && !needs_space)

@@ -10,6 +10,9 @@
 
 #include "store/work/work.h"
 
+/* True if the store is too full to keep anything. It needs no task. */
+bool backup_bin_lacks_room(const struct backup_store *store);
+
 typedef enum atl_code backup_removal_fn(const struct backup_work *work, const Atoll__Datastore__V1__Job *job,
                                         struct atl_error *err);
 /* Runs a deletion or a prune. The snapshots that it removes go into one entry, if the bin keeps them. */

@@ -15,6 +15,8 @@ static ATL_PRINTF(3, 0) void write_line(const struct backup_work *work, bool war
                                         va_list arguments)
 {
     char line[ATL_TASK_LINE_MAX];
+    if (work->is_quiet)
+        return;
     (void)vsnprintf(line, sizeof line, format, arguments);
     if (work->task == NULL)
         printf("%s%s\n", warns ? "WARN: " : "", line);

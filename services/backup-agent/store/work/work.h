@@ -13,6 +13,7 @@ typedef enum atl_code backup_snapshot_fn(void *user, const struct backup_ref *re
 struct backup_work {
     const struct backup_store *store;
     struct atl_task *task; /* NULL: the log goes to standard output */
+    bool is_quiet;         /* there is no log */
 
     /* The rest is zero, except for a store in a bucket. */
     unsigned int threads;

@@ -1,13 +1,10 @@
 // The question that prunes a storage or a backup store. It lists what the chosen retention removes.
 import { signal, type Signal } from '@preact/signals';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { describeError, request, TaskError } from '../../app/api';
+import { describeError, request } from '../../app/api';
 import { may } from '../../app/rights';
-import { waitForExit } from '../../app/tasks';
 import { filled } from '../../core/form-request';
 import { toText, type Values } from '../../core/schema';
-import { outcomeOf, parseUpid } from '../../core/task';
-import { readDryPrune } from '../../core/wording';
 import { Advanced } from '../../forms/advanced';
 import { runChange, type Row } from '../../forms/data';
 import { Parameter } from '../../forms/parameter';
@@ -22,14 +19,14 @@ import { t as preview } from '../../texts/preview';
 
 const OF_STORAGE = '/nodes/{node}/storage/{storage}/prunebackups';
 const OF_STORE = 'POST /nodes/{node}/backup-stores/{store}/prune';
+const SNAPSHOTS_OF_STORE = 'GET /nodes/{node}/backup-stores/{store}/snapshots';
 const RETENTION = 'prune-backups';
 const TYPING_PAUSE_MS = 400;
-const LOG_PAGE = 1000;
 
 interface Plan {
     removed: string[];
     total: number;
-    /** A store and Proxmox VE give none, so the page cannot tell whether the bin keeps the backups. */
+    /** Proxmox VE gives none, so the page cannot tell whether the bin keeps the backups. */
     preview?: Preview;
 }
 
@@ -51,20 +48,14 @@ async function readPlanOfStorage(params: Values): Promise<Plan> {
     return { removed, total: rows.length, preview };
 }
 
-/** A store tells its plan only in the log of a dry run. */
 async function readPlanOfStore(params: Values): Promise<Plan> {
-    const task = parseUpid(await request(OF_STORE, { ...params, 'dry-run': 1 }))!;
-    const { status, reason } = await waitForExit(task);
-    if (outcomeOf(status) === 'failed') throw new TaskError(status, reason);
-    const lines: string[] = [];
-    for (let start = 0; start === lines.length; start += LOG_PAGE) {
-        const part = { node: task.node, upid: task.upid, start, limit: LOG_PAGE };
-        const page = await request<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', part);
-        lines.push(...page.map((line) => line.t));
-    }
-    const plan = readDryPrune(lines);
-    if (!plan) throw new Error(preview('noPreview'));
-    return plan;
+    const [preview, rows] = await Promise.all([
+        request<Preview>(OF_STORE, { ...params, preview: 1 }),
+        request<Row[]>(SNAPSHOTS_OF_STORE, { node: params.node, store: params.store }),
+    ]);
+    if (preview.refusals?.length) throw new Error(preview.refusals[0].text);
+    const removed = [...(preview.lost ?? []), ...(preview.recoverable ?? [])].map(({ name }) => toText(name));
+    return { removed, total: rows.length, preview };
 }
 
 const isKept = ({ preview }: Plan) => preview !== undefined && !preview.lost?.length;
