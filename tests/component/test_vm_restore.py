@@ -172,6 +172,19 @@ class Restores(VmCase):
 
     # --- keep-writes ---
 
+    def test_a_vm_that_cannot_start_from_its_backup_stays_as_it_was(self) -> None:
+        self.do("qemu", vmid=152, scsi0=DISK, args="-no-such-option", **VM)
+        rules = self.env.path("qemu/152/firewall/rules")
+        self.env.rest.post(rules, type="in", action="ACCEPT", comment="old")
+        archive = self.save(152, "files")
+        self.env.rest.put(self.env.path("qemu/152/config"), delete="args")
+        self.env.rest.put(f"{rules}/0", comment="new")
+        before = (self.config(152), self.volumes(152), self.env.rest.get(rules))
+        self.fails("no-such-option", "qemu", vmid=152, archive=archive, force=1, **KEEP)
+        self.wait_for_tasks()
+        self.assertEqual((self.config(152), self.volumes(152), self.env.rest.get(rules)), before)
+        self.assert_deletes(152)
+
     def test_keep_writes_survives_kills_a_stop_and_a_lost_server(self) -> None:
         self.do("qemu", vmid=150, scsi0=DISK + ",discard=on", scsi1=DISK, efidisk0="local:1", freeze=1, **VM)
         for drive in ("scsi0", "scsi1"):

@@ -221,20 +221,29 @@ static enum atl_code replace_config(struct compute_vm_task *worker, const char *
     return compute_guest_write_with_identity(&worker->guest, text.data, worker->spec->restore->identity, err);
 }
 
-static void write_firewall(struct compute_vm_task *worker)
+/* text: NULL removes the file. */
+static void put_firewall(struct compute_vm_task *worker, const char *text)
 {
-    const char *text = worker->spec->restore->firewall;
+    const char *path = atl_firewall_path(worker->spec->vmid, &worker->arena);
     struct atl_revision revision = {0};
     struct atl_error error = {0};
-    if (text == NULL)
-        return;
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     txn.patient = true;
-    atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
-    atl_txn_put(&txn, atl_firewall_path(worker->spec->vmid, &worker->arena), text, strlen(text));
+    if (text != NULL)
+        atl_txn_put(&txn, path, text, strlen(text));
+    else
+        atl_txn_delete(&txn, path);
     if (atl_txn_send_wait(worker->bus, &txn, 0, &revision, &error) != ATL_OK)
         atl_task_warn_undone(worker->task, "cannot restore the firewall rules: %s", error.text);
+}
+
+static void write_firewall(struct compute_vm_task *worker)
+{
+    if (worker->spec->restore->firewall == NULL)
+        return;
+    atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
+    put_firewall(worker, worker->spec->restore->firewall);
 }
 
 /* These notes decide which volumes are freed, so they must survive a power loss. */
@@ -316,7 +325,7 @@ static bool can_keep_writes(struct compute_vm_task *worker)
     return true;
 }
 
-/* From here on, no failure removes the guest or its volumes, unless a new guest cannot even start. */
+/* From here on, no failure removes the guest or its volumes, unless the guest cannot even start. */
 static enum atl_code keep_guest(struct compute_vm_task *worker, struct atl_error *err)
 {
     const struct restore_task *task = (const void *)worker;
@@ -343,13 +352,16 @@ static enum atl_code restore_keeping(struct compute_vm_mover *mover, struct comp
     struct compute_vm_task *worker = mover->worker;
     if (drives->overlay_count > 0)
         return atl_fail(err, ATL_E_STATE, NULL, "a storage no longer offers qcow2; try again");
-    const char *previous =
-        is_new_guest(worker) && !worker->spec->restore->resumes ? describe_previous(worker) : NULL;
+    const char *previous = !worker->spec->restore->resumes ? describe_previous(worker) : NULL;
+    char *rules = NULL;
+    ATL_TRY(compute_guest_read_firewall(&worker->guest, &rules, err));
     drives->before_start = keep_guest;
     const enum atl_code code = compute_vm_restore_live(mover, drives, err);
-    if (code != ATL_OK && previous != NULL &&
-        !worker->may_have_run) /* a guest that never ran has nothing to keep */
-        (void)write_durable_note(worker, "previous", previous, NULL);
+    /* A guest that never ran has nothing to keep, so the former guest returns. */
+    if (code != ATL_OK && previous != NULL && !worker->may_have_run &&
+        write_durable_note(worker, "previous", previous, NULL) == ATL_OK &&
+        worker->spec->restore->firewall != NULL)
+        put_firewall(worker, rules);
     ATL_TRY(code);
     compute_crash_at_step(worker->task, "vm-restore-pulled");
     ATL_TRY(compute_vm_read_config(worker, err));
