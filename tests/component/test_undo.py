@@ -143,6 +143,18 @@ class Guests(UndoCase):
         wait_for_api("only the replaced state", 20, lambda: [row["snapshot"] for row in self.rest.get("/cluster/bin")] == [
             "current"])
 
+    def test_the_preview_of_a_fourth_rollback_names_the_state_that_goes(self) -> None:
+        self.make_vm(100, DISK)
+        self.task("qemu/100/snapshot", snapname="old")
+        path = self.env.path("qemu/100/snapshot/old/rollback")
+        for _ in range(3):
+            self.assertEqual(self.rest.post(path, preview=1)["lost"], [])
+            self.rest.wait(self.rest.post(path))
+        goes, = self.rest.post(path, preview=1)["lost"]
+        before = {row["entry"] for row in self.rest.get("/cluster/bin")}
+        self.rest.wait(self.rest.post(path))
+        self.assertEqual(before - {row["entry"] for row in self.rest.get("/cluster/bin")}, {goes["name"]})
+
     def test_a_rollback_of_a_container_is_taken_back(self) -> None:
         self.env.make_ct(100, True, rootfs="one:0.1")
         self.inside(100, "echo old >/mark")
@@ -164,6 +176,9 @@ class Guests(UndoCase):
         self.rest.post(self.env.path("qemu/100/firewall/rules"), type="in", action="ACCEPT", dport=22, proto="tcp")
         self.rest.post("/cluster/backup", id="own", vmid="100", schedule="2200-01-01", storage="saved")
         before = self.state()
+        lost = self.rest.post(self.env.path("qemu"), vmid=100, force=1, archive=backup, preview=1)["lost"]
+        self.assertEqual([(item["code"], item["name"], item["volid"]) for item in lost],
+                         [("volume-snapshot", "old", "one:100/vm-100-disk-1.qcow2")])
         self.task("qemu", vmid=100, force=1, archive=backup)
         self.assertNotEqual(self.state(), before)
         return before
@@ -266,6 +281,7 @@ class Files(UndoCase):
         self.assertEqual(self.volumes("saved"), backups)
 
         self.rest.put("/storage/saved", **{"prune-backups": "keep-last=1"})
+        time.sleep(1)
         self.atoll("backup", "create", "100", "--storage", "saved")
         self.assertEqual(len(self.volumes("saved")), 1)
         time.sleep(1)
@@ -276,6 +292,20 @@ class Files(UndoCase):
         self.rest.wait(self.rest.delete(self.env.path("storage/saved/content", backups[0])))
         finish_task(self.rest, self.rest.delete("/cluster/bin", all=1))
         self.assertNotIn(backups[0].split("/")[-1].split(".")[0], self.shell("ls /srv/saved/dump"))
+
+    def test_the_only_backup_that_a_shorter_retention_prunes_returns(self) -> None:
+        self.make_vm(100, DISK)
+        backup = self.save()
+        self.rest.post("/cluster/backup", id="short", vmid="100", schedule="2200-01-01", storage="saved",
+                       **{"prune-backups": "keep-last=3"})
+        self.rest.put("/cluster/backup/short", **{"prune-backups": "keep-last=1"})
+        change = self.rest.get("/cluster/changes", object="job/short")[0]["id"]
+        time.sleep(1)
+        self.rest.post("/cluster/backup/short/run")
+        wait_for_api("the pruning", 60, lambda: backup not in self.volumes("saved"))
+        self.wait_settled()
+        self.atoll("undo", change)
+        self.assertIn(backup, self.volumes("saved"))
 
     def test_what_the_job_of_a_token_prunes_returns(self) -> None:
         self.make_vm(100, DISK)
@@ -424,12 +454,15 @@ class Destroying(UndoCase):
         self.rest.put("/access/acl", path="/", tokens="robot@pve!test", roles="Administrator")
         self.rest.put(self.env.path("qemu/100/config"), scsi1=DISK)
         script.put(self.env.path("qemu/100/unlink"), idlist="scsi1", force=1)
+        self.rest.post("/storage", storage="wiped", type="lvm", vgname="wiped", disable=1)
+        self.addCleanup(self.rest.delete, "/storage/wiped")
         for call, path, params in (
                 (script.delete, self.env.path("qemu", 100), FOR_GOOD),
                 (script.post, self.env.path("qemu/100/snapshot/old/rollback"), FOR_GOOD),
                 (script.delete, self.env.path("storage/saved/content", backup), FOR_GOOD),
                 (script.delete, self.env.path("storage/saved/prunebackups"), FOR_GOOD),
                 (script.delete, "/cluster/bin", {"all": 1}), (script.put, "/cluster/options", {"bin": 2}),
+                (script.put, "/storage/wiped", {"saferemove": 1}),
                 (script.put, "/access/acl", {"path": "/", "tokens": "robot@pve!test", "roles": "PVEDataDestroy"})):
             self.refused(403, "Data.Destroy", call, path, **params)
         self.assertIn("in-place needs Data.Destroy", warnings_of(

@@ -107,6 +107,7 @@ static const struct preview_wording item_wordings[] = {
     {"disk", "disk $n of guest $g ($v)"},
     {"volume", "volume $v"},
     {"snapshot", "snapshot $n of guest $g"},
+    {"volume-snapshot", "snapshot $n of volume $v"},
     {"backup", "backup $v"},
     {"state", "the present data of guest $g"},
     {"desktop", "the desktop of $n with its files (guest $g)"},
@@ -182,6 +183,8 @@ static const struct preview_wording cause_wordings[] = {
     {"saferemove", "its storage has saferemove"},
     {"too-full", "its storage is too full for the bin"},
     {"in-place", "a restore in place keeps nothing"},
+    {"stays", "the volume stays with the restored guest"},
+    {"surplus", "the bin keeps only three states of a guest"},
     {"foreign", "it is not the guest's alone"},
     {"unreadable", "its storage cannot be read"},
 };

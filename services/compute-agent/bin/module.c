@@ -108,9 +108,14 @@ static enum atl_code list_entries(struct compute_agent *compute, struct atl_requ
     auto reply = pb_bin_entry_list();
     struct atl_bin bin = {0};
     size_t capacity = 0;
+    struct atl_subject subject;
     ATL_TRY(compute_bin_list(compute, request, ATL_BIN_VISIBLE, &bin, err));
-    for (size_t i = 0; i < bin.count; i++)
-        pb_bin_entry_list_add_entry(&reply, arena, &capacity, describe_entry(bin.items[i].record, arena));
+    ATL_TRY(atl_authorizer_subject(compute->authorizer, atl_request_principal(request), &subject, err));
+    for (size_t i = 0; i < bin.count; i++) {
+        Atoll__Bin__V1__Entry *row = describe_entry(bin.items[i].record, arena);
+        pb_bin_entry_set_owned(row, atl_bin_access_of(bin.items[i].record, &subject) == ATL_BIN_OWNED);
+        pb_bin_entry_list_add_entry(&reply, arena, &capacity, row);
+    }
     return atl_request_reply(request, &reply.base);
 }
 

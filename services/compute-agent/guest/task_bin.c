@@ -21,6 +21,7 @@
 #include "pure/formats/lines.h"
 #include "pure/guest/guest_owner.h"
 #include "pure/storage/volid.h"
+#include "task/preview.h"
 #include "task/undone.h"
 
 enum atl_code compute_bin_read_text(const struct compute_guest_task *guest, const char *path,
@@ -617,6 +618,33 @@ static enum atl_code remove_surplus_states(struct compute_guest_task *guest, str
         atl_task_log(guest->task, "removing entry %s, because the bin keeps only %d states of a guest",
                      entry->record->id, ATL_BIN_STATES_MAX);
     }
+    return ATL_OK;
+}
+
+enum atl_code compute_bin_foresee_surplus(struct compute_guest_task *guest, struct atl_error *err)
+{
+    struct atl_bus *bus = NULL;
+    struct atl_bin present = {};
+    ATL_TRY(atl_task_bus(guest->task, &bus, err));
+    ATL_TRY(atl_bin_list_wait(bus, guest->arena, &present, err));
+    auto coming = pb_bin_record();
+    coming.vmid = guest->vmid;
+    coming.time = atl_clock_wall_seconds();
+    pb_bin_record_set_type(&coming, guest->kind == &compute_vm_kind ? "qemu" : "lxc");
+    pb_bin_record_set_snapshot(&coming, "current");
+    pb_bin_record_set_identity(
+        &coming, atl_guest_identity_read(guest->file.bytes, guest->file.size, guest->vmid, guest->arena));
+    atl_bin_set_state(&coming, ATL_BIN_KEPT);
+    struct atl_bin bin = {.items = atl_arena_array(guest->arena, struct atl_bin_entry, present.count + 1),
+                          .count = present.count + 1};
+    for (size_t i = 0; i < present.count; i++)
+        bin.items[i] = present.items[i];
+    bin.items[present.count] = (struct atl_bin_entry){.record = &coming, .revision = {.epoch = UINT64_MAX}};
+    const struct atl_bin_entry *surplus = atl_bin_find_surplus_state(&bin, guest->vmid, coming.identity);
+    if (surplus != NULL)
+        atl_preview_add(
+            atl_task_preview(guest->task), ATL_PREVIEW_LOST,
+            (struct atl_preview_item){.code = "bin-entry", .name = surplus->record->id, .cause = "surplus"});
     return ATL_OK;
 }
 

@@ -76,6 +76,8 @@ void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin 
 /* Removes the oldest states from before the guest's rollbacks; see atl_bin_find_surplus_state(). Only warns.
  */
 void compute_bin_limit_states(struct compute_guest_task *guest);
+/* Adds the state that a new one would displace to the preview. */
+enum atl_code compute_bin_foresee_surplus(struct compute_guest_task *guest, struct atl_error *err);
 
 /* task_bin_return.c. Marks the record as on its way back to this guest. It does not block. */
 void compute_bin_begin_return(Atoll__Bin__V1__Record *record, const char *node, uint32_t vmid,

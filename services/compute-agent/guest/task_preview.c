@@ -118,19 +118,21 @@ static bool is_foreseen(const struct foreseen_loss *seen, const char *volid)
 }
 
 /* A volume that stays with the replacing guest loses its snapshots, so the bin gets only a part of each. */
-static enum atl_bin_fate fate_of_snapshots(const struct foreseen_loss *seen, enum atl_bin_fate data)
+static void add_snapshots_of_staying(const struct foreseen_loss *seen)
 {
-    if (!seen->loss->is_replaced || data != ATL_BIN_IS_KEPT)
-        return data;
     const struct atl_guest_volumes all =
         atl_guest_volumes_read(seen->guest->file.bytes, seen->guest->file.size, seen->guest->arena);
     for (size_t i = 0; i < all.count; i++) {
         const char *volid = all.items[i].volume;
         if (all.items[i].section[0] != '\0' && atl_volid_owner(volid) == seen->guest->vmid &&
             !is_cloud_init(volid) && !is_foreseen(seen, volid))
-            return ATL_BIN_IS_INCOMPLETE;
+            atl_preview_add(atl_task_preview(seen->guest->task), ATL_PREVIEW_LOST,
+                            (struct atl_preview_item){.code = "volume-snapshot",
+                                                      .vmid = seen->guest->vmid,
+                                                      .name = all.items[i].section,
+                                                      .volid = volid,
+                                                      .cause = "stays"});
     }
-    return data;
 }
 
 /* A backup lacks what was written after it. That counts as a loss unless a stopped guest has recent ones. */
@@ -165,12 +167,13 @@ enum atl_code compute_preview_add_loss(struct compute_guest_task *guest,
         add_with_fate(&seen, (struct atl_preview_item){.code = "state"}, data, 0);
     for (size_t i = 0; i < seen.verdict.count; i++)
         add_foreseen_volume(&seen, i);
-    const enum atl_bin_fate snapshots = fate_of_snapshots(&seen, data);
+    if (loss->is_replaced && data == ATL_BIN_IS_KEPT)
+        add_snapshots_of_staying(&seen);
     for (size_t i = 0; i < *loss->snapshots.count; i++) {
         const struct atl_section *section = &(*loss->snapshots.sections)[i];
         if (compute_snapshots_is_snapshot(section))
-            add_with_fate(&seen, (struct atl_preview_item){.code = "snapshot", .name = section->name},
-                          snapshots, 0);
+            add_with_fate(&seen, (struct atl_preview_item){.code = "snapshot", .name = section->name}, data,
+                          0);
     }
     if (loss->runs)
         compute_preview_add_change(guest, "stop");

@@ -91,7 +91,7 @@ static enum atl_code foresee_bin(const struct compute_op_preview *view, struct a
         state->source = "bin";
         state->until = verdict.expires;
     }
-    return ATL_OK;
+    return verdict.fate == ATL_BIN_IS_KEPT ? compute_bin_foresee_surplus(view->op->guest, err) : ATL_OK;
 }
 
 enum atl_code compute_op_preview_rollback(const struct compute_op_preview *view, struct atl_error *err)

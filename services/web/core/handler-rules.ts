@@ -119,10 +119,10 @@ function onEntry(params: Params, ofGuest: string, ofStorages: string): Rule {
     };
 }
 
-/** Whoever has replaced a guest sees its entry, but only an owner can make a second guest of it. */
+/** Whoever has replaced a guest sees its entry, but only an owner can make a second guest of it. The entry has the fact `owned`. */
 function binRestore(params: Params): Rule {
+    if (!isOn(params.replace)) return isOn(params.owned) ? {} : onItsStorages(params, 'Datastore.Allocate');
     if (!params.replaced) return {};
-    if (!isOn(params.replace)) return onEntry(params, 'VM.Allocate', 'Datastore.Allocate');
     return params.snapshot
         ? onGuest('VM.Snapshot', 'VM.Snapshot.Rollback')
         : onGuest('VM.Allocate', 'VM.Backup');

@@ -62,6 +62,7 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
     for (size_t i = 0; i < config->n_net; i++)
         if (config->net[i]->value != NULL)
             config->net[i]->value->macaddr = NULL; /* the clone gets its own */
+    config->name = in->name;
 
     const Atoll__Qemu__V1__Config *source = start->file.main->config;
     auto inherited = pb_qemu_config();

@@ -249,7 +249,7 @@ function undoRefusal({ object, part, action, difference = [] }: Entry): string |
         'usb-mapping': ['PUT /cluster/mapping/usb/{id}', { id: name }],
         'dir-mapping': ['PUT /cluster/mapping/dir/{id}', { id: name }],
         zone: ['PUT /cluster/sdn/zones/{zone}', { zone: name }],
-        bin: ['POST /cluster/bin/{entry}/restore'],
+        bin: ['POST /cluster/bin/{entry}/restore', { owned: 1 }],
         user: ['PUT /access/users/{userid}', { userid: name }],
         group: ['PUT /access/groups/{groupid}', { groupid: name }],
         role: ['PUT /access/roles/{roleid}'],
