@@ -7,7 +7,7 @@ atl_library(atl_io log.c loop_zmq.c LIBS atl_os atl_pure atl_proto PkgConfig::ZM
 # A separate library, for programs that do not link ZeroMQ.
 find_package(Threads REQUIRED)
 atl_library(atl_os fs.c descriptors.c handover.c lazy.c loop.c pool.c process.c random.c scheduler.c thread.c wait.c write_behind.c zone.c
-  confine.c crash.c current_task.c file_probe.c lock.c loop_device.c nobody.c quota.c xml_read.c LIBS atl_pure Threads::Threads)
+  confine.c crash.c current_task.c file_probe.c listeners.c lock.c loop_device.c nobody.c quota.c xml_read.c LIBS atl_pure Threads::Threads)
 pkg_check_modules(XML REQUIRED libxml-2.0) # only the headers; see xml_read.c
 target_include_directories(atl_os SYSTEM PRIVATE ${XML_INCLUDE_DIRS})
 find_package(OpenSSL REQUIRED)

@@ -3,7 +3,7 @@ pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 atl_core(cli_core core/ceph.c core/commands.c core/args.c core/complete.c core/forms.c core/help.c core/man.c core/confirm.c core/table.c
   core/text.c core/units.c core/aliases.c core/hints.c core/answer.c core/children.c core/data.c
   core/link.c core/machine.c core/owner.c core/report.c core/box.c core/columns.c core/placement.c
-  core/outcome.c core/positionals.c core/everyday.c core/guests.c core/suggest.c core/view.c core/task_words.c core/screen.c
+  core/outcome.c core/program.c core/positionals.c core/everyday.c core/guests.c core/suggest.c core/view.c core/task_words.c core/screen.c
   LIBS atl_identity atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -11,12 +11,16 @@ add_executable(atoll main.c backup.c doctor.c
   ceph.c certificate.c channel.c console.c download.c events.c exec.c
   import.c input.c journal.c live.c local.c nodes.c pages.c remote.c run.c
   keygen.c steps.c store.c upload.c container.c copy.c import_machine.c launch.c root.c vm.c
-  bin.c guests.c preview.c proof.c pve.c recovery.c site.c volume.c links.c)
+  bin.c guests.c preview.c proof.c pve.c recovery.c session.c session_copy.c site.c volume.c links.c)
 target_link_libraries(atoll PRIVATE cli_core atl_websocket atl_import_format atl_os atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
 target_compile_definitions(atoll PRIVATE ATL_VERSION="${PROJECT_VERSION}")
 target_include_directories(atoll PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 atl_program(atoll)
 install(TARGETS atoll RUNTIME DESTINATION bin)
+add_executable(atoll-copy copy/main.c)
+target_link_libraries(atoll-copy PRIVATE atl_file_streams atl_flags)
+atl_program(atoll-copy)
+install(TARGETS atoll-copy RUNTIME DESTINATION libexec/atoll)
 # Links such as qm (core/aliases.h). The package keeps them in a private folder to avoid file conflicts;
 # deploy/package/links puts them into /usr/bin and /usr/sbin.
 set(links ${CMAKE_BINARY_DIR}/links)

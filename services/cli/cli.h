@@ -103,6 +103,10 @@ enum atl_code cli_store_run(const struct cli_args *args, struct atl_arena *arena
 void cli_find_folders(struct cli_args *args);
 const char *cli_state_dir(const struct cli_args *args, struct atl_arena *arena);
 
+/* Returns the path of another program of Atoll: beside this one in a build, and in libexec in an
+ * installation. */
+const char *cli_helper_path(const char *name, struct atl_arena *arena);
+
 /* `atoll doctor`. Needs no service. Returns the exit code. */
 int cli_doctor_run(struct cli_args *args, struct atl_arena *arena);
 void cli_print_cluster_warnings(const struct cli_transport *transport);
@@ -131,6 +135,13 @@ enum atl_code cli_certificate_authorize(struct cli_args *args, const struct cli_
 bool cli_console_handles(const struct cli_args *args);
 enum atl_code cli_console_run(struct cli_args *args, const struct cli_transport *transport,
                               struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err);
+
+/* Blocks SIGWINCH and the signals that end a command, and returns a signalfd for them. */
+int cli_terminal_signals_open(void);
+/* Connects to the session that the command's method has answered with, and appends the login to `unsent`. */
+enum atl_code cli_console_attach(const struct cli_args *args, const struct cli_transport *transport,
+                                 const char *json, struct cli_channel *ret_channel, struct atl_buf *unsent,
+                                 struct atl_error *err);
 
 /* Both transports write the answer of such a method to standard output, and return no JSON. */
 bool cli_is_download(const struct atl_rpc *rpc);

@@ -13,6 +13,7 @@
 #include "atoll/console/v1/console.atl.h"
 #include "cli.h"
 #include "io/fs.h"
+#include "pure/base/text.h"
 
 constexpr int PIECE = 4096;
 constexpr int DETACH_KEY = 0x1d; /* Ctrl+] */
@@ -36,7 +37,7 @@ bool cli_console_handles(const struct cli_args *args)
     const char *verb = args->command->verb;
     bool is_api = args->noun != NULL && strcmp(args->noun, "api") == 0;
     return args->command->rpc->output == &atl_msg_console_v1_TermReply && !is_api &&
-           strcmp(verb, "terminal open") != 0;
+           !atl_text_ends(verb, " open");
 }
 
 static void queue_size(struct terminal *terminal)
@@ -127,7 +128,7 @@ static enum atl_code run_terminal(struct terminal *terminal, int signals, struct
     return ATL_OK;
 }
 
-static enum atl_code run_raw(struct terminal *terminal, struct atl_error *err)
+int cli_terminal_signals_open(void)
 {
     static const int numbers[] = {SIGWINCH, SIGTERM, SIGHUP, SIGINT};
     sigset_t set;
@@ -135,7 +136,12 @@ static enum atl_code run_raw(struct terminal *terminal, struct atl_error *err)
     for (size_t i = 0; i < ATL_COUNT(numbers); i++)
         (void)sigaddset(&set, numbers[i]);
     (void)sigprocmask(SIG_BLOCK, &set, NULL);
-    ATL_CLOSE_AT_EXIT int signals = signalfd(-1, &set, SFD_CLOEXEC);
+    return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
+static enum atl_code run_raw(struct terminal *terminal, struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int signals = cli_terminal_signals_open();
     struct termios before = {0};
     terminal->is_tty = tcgetattr(STDIN_FILENO, &before) == 0;
     if (!terminal->is_tty)
@@ -152,29 +158,37 @@ static enum atl_code run_raw(struct terminal *terminal, struct atl_error *err)
     return code;
 }
 
+enum atl_code cli_console_attach(const struct cli_args *args, const struct cli_transport *transport,
+                                 const char *json, struct cli_channel *ret_channel, struct atl_buf *unsent,
+                                 struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct cli_session session = {.rpc = args->command->rpc,
+                                        .params = args->params,
+                                        .count = args->count,
+                                        .port = cli_json_text(json, "port", &arena),
+                                        .ticket = cli_json_text(json, "ticket", &arena)};
+    const char *user = cli_json_text(json, "user", &arena);
+    if (session.port == NULL || session.ticket == NULL || user == NULL)
+        return atl_fail(err, ATL_E_UNKNOWN, NULL, "the answer has no console ticket");
+    ATL_TRY(transport->attach(transport->self, &session, ret_channel, err));
+    atl_buf_printf(unsent, "%s:%s\n", user, session.ticket);
+    return ATL_OK;
+}
+
 /* method: opens the session. */
 static enum atl_code run_session(struct cli_args *args, const struct cli_transport *transport,
                                  const struct atl_rpc *method, struct atl_arena *arena,
                                  struct atl_errors *errors, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const struct atl_rpc *rpc = args->command->rpc;
     struct terminal terminal = {.is_shell = method == &atl_rpc_console_v1_Consoles_Enter ||
                                             strcmp(args->command->verb, "shell") == 0};
     terminal.expects_prompt = terminal.is_shell || strcmp(args->command->verb, "enter") == 0;
     (void)signal(SIGPIPE, SIG_IGN); /* cannot fail for SIGPIPE */
     ATL_TRY(cli_node_add(args, transport, arena, err));
     ATL_TRY(transport->call(transport->self, method, args->params, args->count, &json, errors, err));
-    const struct cli_session session = {.rpc = rpc,
-                                        .params = args->params,
-                                        .count = args->count,
-                                        .port = cli_json_text(json.data, "port", arena),
-                                        .ticket = cli_json_text(json.data, "ticket", arena)};
-    const char *user = cli_json_text(json.data, "user", arena);
-    if (session.port == NULL || session.ticket == NULL || user == NULL)
-        return atl_fail(err, ATL_E_UNKNOWN, NULL, "the answer has no console ticket");
-    ATL_TRY(transport->attach(transport->self, &session, &terminal.channel, err));
-    atl_buf_printf(&terminal.unsent, "%s:%s\n", user, session.ticket);
+    ATL_TRY(cli_console_attach(args, transport, json.data, &terminal.channel, &terminal.unsent, err));
     enum atl_code code = run_raw(&terminal, err);
     atl_buf_done(&terminal.unsent);
     terminal.channel.close(terminal.channel.self);

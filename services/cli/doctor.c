@@ -86,12 +86,12 @@ enum atl_code cli_follow_upgrade(const struct cli_transport *transport, struct a
     return ATL_OK;
 }
 
-/* atoll-node-agent lies beside this program in a build, and in libexec in an installation. */
-static const char *find_host_program(struct atl_arena *arena)
+const char *cli_helper_path(const char *name, struct atl_arena *arena)
 {
-    const char *beside = atl_process_sibling("atoll-node-agent", arena);
-    return access(beside, X_OK) == 0 ? beside
-                                     : atl_process_sibling("../libexec/atoll/atoll-node-agent", arena);
+    const char *beside = atl_process_sibling(name, arena);
+    return access(beside, X_OK) == 0
+               ? beside
+               : atl_process_sibling(atl_arena_format(arena, "../libexec/atoll/%s", name), arena);
 }
 
 static const char *find_node_name(const char *state_dir, struct atl_arena *arena)
@@ -124,11 +124,12 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
     pb_bus_oneshot_call_set_state_dir(&call, cli_state_dir(args, arena));
     pb_bus_oneshot_call_set_node(&call, find_node_name(call.state_dir, arena));
     const ProtobufCBinaryData input = atl_pack(&call.base, arena);
-    const struct atl_process_options options = {.argv = (const char *const[]){find_host_program(arena), NULL},
-                                                .input = (const char *)input.data,
-                                                .input_size = input.len,
-                                                .capture = ATL_PROCESS_CAPTURE_MAX,
-                                                .timeout = rpc->deadline_ms * ATL_MS};
+    const struct atl_process_options options = {
+        .argv = (const char *const[]){cli_helper_path("atoll-node-agent", arena), NULL},
+        .input = (const char *)input.data,
+        .input_size = input.len,
+        .capture = ATL_PROCESS_CAPTURE_MAX,
+        .timeout = rpc->deadline_ms * ATL_MS};
     ATL_TRY(atl_process_run(&options, &output, NULL, err));
     const Atoll__Bus__V1__OneshotAnswer *answer =
         (const void *)atl_unpack(&atl_msg_bus_v1_OneshotAnswer, output.data, output.length, arena);

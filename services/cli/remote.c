@@ -272,7 +272,7 @@ static enum atl_code remote_attach(void *self, const struct cli_session *session
     ATL_BUF_AT_EXIT struct atl_buf url = {0};
     if (!build_url(remote, session->rpc, session->params, session->count, &url, err))
         return ATL_E_INVALID;
-    url.length -= strlen("termproxy");
+    url.length = (size_t)(atl_path_name(url.data) - url.data);
     atl_buf_text(&url, "vncwebsocket?port=");
     add_escaped(&url, session->port);
     atl_buf_text(&url, "&vncticket=");

@@ -13,10 +13,12 @@
 #include "core/children.h"
 #include "core/everyday.h"
 #include "core/link.h"
+#include "core/program.h"
 #include "core/view.h"
 #include "io/current_task.h"
 #include "pure/base/text.h"
 #include "pure/codec/preview.h"
+#include "session.h"
 
 static void print_error(const struct atl_error *err, const struct atl_errors *errors)
 {
@@ -320,6 +322,10 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
     struct atl_errors errors = {0};
     const enum cli_form form = args->link.form;
     enum atl_code code = ATL_OK;
+    if (cli_runs_program(args) && !args->is_link)
+        return cli_program_run(args, transport, commands, arena);
+    if (cli_copies_files(args))
+        return cli_copy_run(args, transport, arena);
     if (form == CLI_FORM_CHILDREN || args->command == NULL)
         code = list_children(args, transport, commands, arena, &errors, &err);
     else if (atl_preview_is_chosen(args->command->rpc, args->params, args->count))

@@ -22,6 +22,7 @@
 #include "core/node/host_info.h"
 #include "core/vm/config.h"
 #include "guest/boot.h"
+#include "guest/reach.h"
 #include "guest/repairs.h"
 #include "host/module.h"
 #include "io/fs.h"
@@ -192,6 +193,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     "sdn/firewall/",
                                     COMPUTE_RUNNING_SUBNETS,
                                     COMPUTE_RESERVATIONS,
+                                    COMPUTE_POOL_LIMITS,
                                     ATL_TIES_VNETS,
                                     ATL_TIES_ZONES,
                                     ATL_REPLICA_RECORDS,

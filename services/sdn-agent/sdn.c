@@ -184,19 +184,23 @@ static void run_plan(struct sdn *sdn, const struct sdn_plan *plan, struct atl_ar
         sdn->last_failure_hash = 0;
 }
 
-/* Reads the links itself if `links` is empty. bridges may be NULL. */
-static void serve_guests(struct sdn *sdn, const struct sdn_bridge_configs *bridges, struct sdn_links links,
+/* Reads the state itself if it has no links. bridges may be NULL. */
+static void serve_guests(struct sdn *sdn, const struct sdn_bridge_configs *bridges, struct sdn_state state,
                          struct atl_arena *arena)
 {
-    struct sdn_state state = {.links = links};
     struct sdn_ports ports = {0};
-    if (links.count == 0 && sdn->driver->observe(sdn->host, arena, &state, NULL) != ATL_OK)
+    if (state.links.count == 0 && sdn->driver->observe(sdn->host, arena, &state, NULL) != ATL_OK)
         return;
     read_ports(sdn, arena, &ports);
     sdn_addresses_serve_dhcp(sdn->addresses, &state.links);
     sdn_ports_repair(sdn->ports, &ports, &state.links);
     if (bridges != NULL && sdn->tree_cache != NULL && atl_tree_cache_ready(sdn->tree_cache))
         sdn_release_leases(sdn, bridges, &ports, &state.links);
+    if (bridges == NULL)
+        return;
+    if (sdn_leases_refresh(sdn->leases, bridges))
+        sdn_firewall_follow_leases(sdn->firewall);
+    sdn_reach_update(sdn->reach, bridges, &state);
 }
 
 const struct sdn_bridge_configs *sdn_read_bridges(const struct sdn *sdn, struct sdn_file *file,
@@ -223,7 +227,7 @@ void sdn_reconcile(struct sdn *sdn)
     enum atl_code code = sdn_read_interfaces(sdn->options->interfaces, &arena, &file, &err);
     if (code != ATL_OK) {
         log_failure(sdn, "reading the interfaces", &err); /* leave the bridges unchanged */
-        serve_guests(sdn, NULL, state.links, &arena);
+        serve_guests(sdn, NULL, state, &arena);
         return;
     }
     sdn_bridge_configs_read(&file, &arena, &bridge_configs);
@@ -237,7 +241,7 @@ void sdn_reconcile(struct sdn *sdn)
     }
     sdn_plan_build(&bridge_configs, &state, &sdn->paths, &arena, &plan);
     run_plan(sdn, &plan, &arena);
-    serve_guests(sdn, &bridge_configs, plan.count == 0 ? state.links : (struct sdn_links){0}, &arena);
+    serve_guests(sdn, &bridge_configs, plan.count == 0 ? state : (struct sdn_state){0}, &arena);
 }
 
 static void on_period(void *user)
@@ -335,8 +339,10 @@ enum atl_code sdn_start(struct atl_program *program, const struct sdn_options *o
     sdn->zones = sdn_zones_open(sdn);
     sdn_serve(sdn);
     sdn->addresses = sdn_addresses_open(sdn);
+    sdn->leases = sdn_leases_open(sdn);
     sdn->firewall = sdn_firewall_open(sdn);
     sdn->ports = sdn_ports_open(sdn);
+    sdn->reach = sdn_reach_open(sdn);
     /* Do not wait for config-store: guests need the network even while it is down. */
     sdn_reconcile(sdn);
     sdn->period = atl_loop_timer(sdn->loop, RECONCILE_PERIOD, RECONCILE_PERIOD, on_period, sdn);
@@ -369,6 +375,8 @@ void sdn_stop(void *self)
     atl_edits_free(&sdn->edits);
     sdn_ports_close(&sdn->ports);
     sdn_firewall_close(&sdn->firewall);
+    sdn_reach_close(&sdn->reach);
+    sdn_leases_close(&sdn->leases);
     atl_authorizer_free(&sdn->authorizer);
     atl_cluster_close(&sdn->cluster);
     if (sdn->tree_cache != NULL)
@@ -394,6 +402,7 @@ static bool remove_recorded_objects(struct sdn *sdn)
     sdn_dhcp_stop_all(sdn->dhcp);
     good = print_if_failed(sdn_zones_teardown(sdn, &err), &err);
     good = print_if_failed(sdn_firewall_tear_down(sdn, &err), &err) && good;
+    good = print_if_failed(sdn_reach_tear_down(sdn, &err), &err) && good;
     good = print_if_failed(sdn_ports_tear_down(sdn, &err), &err) && good;
     if (sdn->record.nat_text != NULL)
         good = print_if_failed(load_nat(sdn, NULL, &err), &err) && good;

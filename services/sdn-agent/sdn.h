@@ -13,8 +13,10 @@
 #include "drivers/driver.h"
 #include "firewall/firewall.h"
 #include "host/host.h"
+#include "leases.h"
 #include "ports/ports.h"
 #include "push.h"
+#include "reach/reach.h"
 #include "record.h"
 #include "service/cluster.h"
 #include "service/service.h"
@@ -78,6 +80,8 @@ struct sdn {
     struct sdn_port_keeper *ports;
     struct sdn_addresses *addresses;
     struct sdn_firewall *firewall;
+    struct sdn_leases *leases;
+    struct sdn_reach *reach;
     struct sdn_hooks hooks;
     struct sdn_pusher pusher;
     size_t host_relays;          /* requests that wait for atoll-network-apply */

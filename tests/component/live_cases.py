@@ -64,6 +64,7 @@ SSH_KEY = "ssh-ed25519%20AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9o
 HOOK = "local:snippets/hook.sh"
 # The first snapshot locks the guest at once, so this change comes last.
 SCHEDULE = Case("snapshot-schedule", "daily=7", ELSEWHERE)
+REACH = each(ELSEWHERE, publish="1ID:80", aliases="guest-ID")
 
 VM = {"memory": 256, "cores": 2, "vcpus": 1, "numa": 1, "hotplug": "network,disk,usb,cpu,memory", "machine": "pc",
       "scsihw": "virtio-scsi-single", "scsi0": disk(0), "scsi1": disk(1), "virtio1": disk(2), "sata0": disk(3),
@@ -89,7 +90,7 @@ VM_CASES = [
           sshkeys=SSH_KEY),
     *each(WARNS, bootdisk="scsi0", keephugepages=1, shares=500, spice_enhancements="foldersharing=1"),
     *each(REFUSED, intel__tdx="tdx,attestation=0", template=1, unused0=disk(6)),
-    Case("protection", 1, ELSEWHERE), Case("protection", None, ELSEWHERE),
+    *REACH, Case("protection", 1, ELSEWHERE), Case("protection", None, ELSEWHERE),
     Case("cpulimit", 1.5, LIVE), Case("cpuunits", 200, LIVE), Case("cpulimit", None, LIVE), Case("cpuunits", None, LIVE),
     Case("memory", 384, LIVE), Case("vcpus", 2, LIVE), Case("tablet", 0, LIVE), Case("tablet", None, LIVE),
 
@@ -130,7 +131,7 @@ CT_CASES = [
           nameserver="192.0.2.53", ostype="alpine", searchdomain="example.org", timezone="UTC", tty=1),
     *each(ELSEWHERE, description="notes", display__name="웹 서버", hookscript=HOOK, onboot=1, startup="order=2", tags="web"),
     *each(REFUSED, arch="i386", template=1, unprivileged=0, unused0="local:ID/subvol-ID-disk-9.subvol"),
-    Case("protection", 1, ELSEWHERE), Case("protection", None, ELSEWHERE), Case("hostname", "other", LIVE),
+    *REACH, Case("protection", 1, ELSEWHERE), Case("protection", None, ELSEWHERE), Case("hostname", "other", LIVE),
     *each(LIVE, memory=96, swap=32, cores=2, cpulimit=0.5, cpuunits=200),
     *each(LIVE, memory=None, swap=None, cpulimit=None, cpuunits=None), Case("cores", 1, LIVE), Case("cores", None, LIVE),
 

@@ -178,6 +178,27 @@ class Settings(Case):
             script = f"/bin/busybox mount -o remount,bind,rw {path}; cd {path}; echo >new; /bin/busybox find . -type f"
             self.assertEqual(self.inside(119, script).stdout, "./top\n", path)
 
+    def test_a_start_a_change_and_a_check_prepare_a_mount_point_alike(self) -> None:
+        sh("mkdir -p site/sealed images; touch images/logo; echo text >one.conf; ln -s images site/link", node.top)
+        site, images, file = (f"{node.top}/{name}" for name in ("site", "images", "one.conf"))
+        self.create(139, mp0=f"{images},mp=/site/started/images", mp1=f"{site},mp=/site", mp2=f"{file},mp=/new/started,ro=1",
+                    start=1)
+        rest.put(f"{LXC}/139/config", mp3=f"{images},mp=/site/added/images", mp4=f"{file},mp=/new/added,ro=1")
+        for name in ("started", "added"):
+            self.assertEqual(self.inside(139, f"echo >/new/{name}; ls /site/{name}/images; cat /new/{name}").stdout,
+                             "logo\ntext\n", name)
+        rest.put(f"{LXC}/139/config", mp5="local:0,mp=/site/of-a-tenant")
+        self.assertFalse(os.path.exists(f"{site}/of-a-tenant"))
+        rest.wait(rest.post(f"{LXC}/139/status/stop"))
+        for settings, cause in (({"mp5": f"{images},mp=/site/link/x"}, "mp5: '/site/link' is a link to 'images'"),
+                                ({"mp5": f"{file},mp=/site/sealed"}, "mp5: '/site/sealed' is a folder"),
+                                ({"mp5": f"{images},mp=/site/x", "mp1": f"{site},mp=/site,ro=1"},
+                                 "mp5: cannot create '/site/x' in the container: Read-only")):
+            rest.put(f"{LXC}/139/config", **settings)
+            for action in ("check", "status/start"):
+                with self.assertRaisesRegex(TaskError, cause):
+                    rest.wait(rest.post(f"{LXC}/139/{action}"))
+
     def test_a_device_mount_point_and_quota_options(self) -> None:
         sh("truncate -s 8M device.img; mkfs.ext4 -q device.img", node.top)
         loop = output("losetup", "--find", "--show", os.path.join(node.top, "device.img")).strip()

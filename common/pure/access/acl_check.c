@@ -414,7 +414,7 @@ atl_privs atl_subject_granted_at_site(struct atl_subject *subject, const char *p
 
 bool atl_subject_administers(struct atl_subject *subject, const char *path)
 {
-    return (atl_subject_granted(subject, path).propagate | atl_priv_destroy()) == atl_privs_all();
+    return (atl_subject_granted(subject, path).propagate | atl_privs_own()) == atl_privs_all();
 }
 
 enum atl_code atl_subject_require_site(struct atl_subject *subject, const char *site, struct atl_error *err)

@@ -44,6 +44,7 @@
     X(VM_NETWORK, "VM.Config.Network")                                                                       \
     X(VM_OPTIONS, "VM.Config.Options")                                                                       \
     X(VM_CONSOLE, "VM.Console")                                                                              \
+    X(VM_EXEC, "VM.Exec")                                                                                    \
     X(AGENT_AUDIT, "VM.GuestAgent.Audit")                                                                    \
     X(AGENT_READ, "VM.GuestAgent.FileRead")                                                                  \
     X(AGENT_FS, "VM.GuestAgent.FileSystemMgmt")                                                              \
@@ -76,9 +77,10 @@ const size_t atl_priv_count = PRIVILEGE_COUNT;
     (BIT(DATASTORE_ALLOCATE) | BIT(DATASTORE_SPACE) | BIT(DATASTORE_TEMPLATE) | BIT(DATASTORE_AUDIT))
 #define MAPPING (BIT(MAPPING_AUDIT) | BIT(MAPPING_MODIFY) | BIT(MAPPING_USE))
 #define SDN     (BIT(SDN_ALLOCATE) | BIT(SDN_AUDIT) | BIT(SDN_USE))
+#define OWN     (BIT(DATA_DESTROY) | BIT(VM_EXEC))
 #define NOT_ADMIN                                                                                            \
     (BIT(PERMISSIONS_MODIFY) | BIT(REALM_ALLOCATE) | BIT(SYS_MODIFY) | BIT(SYS_POWER) | BIT(SYS_INCOMING) |  \
-     BIT(SYS_NETWORK) | BIT(MAPPING_MODIFY) | BIT(DATA_DESTROY))
+     BIT(SYS_NETWORK) | BIT(MAPPING_MODIFY) | OWN)
 #define VM_ALL (ALL & ~((BIT(VM_ALLOCATE)) - 1)) /* the names that begin with VM are the last ones */
 
 static const struct atl_builtin_role roles[] = {
@@ -103,7 +105,8 @@ static const struct atl_builtin_role roles[] = {
     {"PVESysAdmin", BIT(SYS_AUDIT) | BIT(SYS_CONSOLE) | BIT(SYS_SYSLOG), false},
     {"PVETemplateUser", BIT(VM_AUDIT) | BIT(VM_CLONE), false},
     {"PVEUserAdmin", BIT(GROUP_ALLOCATE) | BIT(REALM_USER) | BIT(USER_MODIFY), false},
-    {"PVEVMAdmin", VM_ALL, false},
+    {"PVEVMAdmin", VM_ALL & ~OWN, false},
+    {"PVEVMExec", BIT(VM_EXEC), false},
     {"PVEVMUser",
      BIT(VM_AUDIT) | BIT(VM_BACKUP) | BIT(VM_CDROM) | BIT(VM_CLOUDINIT) | BIT(VM_CONSOLE) | BIT(VM_POWER) |
          BIT(AGENT_AUDIT) | BIT(AGENT_READ) | BIT(AGENT_WRITE) | BIT(AGENT_FS),
@@ -130,6 +133,11 @@ atl_privs atl_privs_all(void)
 atl_privs atl_priv_destroy(void)
 {
     return BIT(DATA_DESTROY);
+}
+
+atl_privs atl_privs_own(void)
+{
+    return OWN;
 }
 
 static int compare_role(const void *key, const void *item)

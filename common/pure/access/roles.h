@@ -23,6 +23,8 @@ atl_privs atl_privs_all(void);
  */
 #define ATL_DATA_DESTROY "Data.Destroy"
 atl_privs atl_priv_destroy(void);
+/* The privileges that Proxmox VE lacks. A role that is copied from the list of Administrator has none. */
+atl_privs atl_privs_own(void);
 
 struct atl_builtin_role {
     const char *name;

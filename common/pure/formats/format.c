@@ -6,6 +6,7 @@
 
 #include "pure/formats/letters.h"
 #include "pure/formats/pattern.h"
+#include "pure/formats/publish.h"
 
 struct format {
     const char *name;
@@ -43,6 +44,8 @@ static const struct format formats[] = {
      "]+@[A-Za-z][A-Za-z0-9._-]+|\\w[\\w.-]{0,63}",
      NULL, "an email address or a user id"},
     {"graphite-path", "[A-Za-z0-9_.-]+", NULL, "a path of letters, digits and dots"},
+    {"guest-alias", "[A-Za-z0-9_](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?", NULL,
+     "a name of letters, digits, '-' and '_'"},
     {"ip", NULL, atl_format_ip, "an IP address"},
     {"ipv4", NULL, atl_format_ipv4, "an IPv4 address"},
     {"ipv4mask", NULL, atl_format_ipv4_mask, "an IPv4 netmask"},
@@ -60,6 +63,9 @@ static const struct format formats[] = {
     {"pem-string", "\\s*-----BEGIN [A-Z0-9 ]+-----[\\s\\S]*-----END [A-Z0-9 ]+-----\\s*", NULL, "PEM text"},
     {"plain-path", "(?!.*/\\.\\.(?:/|$))/[A-Za-z0-9_.@:+/-]*", NULL,
      "an absolute path of A-Z, a-z, digits and _.@:+- without '..'"},
+    {"port-range", NULL, atl_format_port_range, "a port or a range, such as 20000-20099"},
+    {"published-port", NULL, atl_format_published_port,
+     "[ADDRESS:]PORT:GUEST_PORT[/udp] with an IPv4 address and ranges of equal length, such as 8080:80"},
     {"pve-acme-alias", "(?:[A-Za-z0-9_](?:[A-Za-z0-9_-]*[A-Za-z0-9])?\\.)+[A-Za-z0-9-]+", NULL,
      "a domain name"},
     {"pve-acme-domain", "(?:\\*\\.)?(?:[A-Za-z0-9_](?:[A-Za-z0-9_-]*[A-Za-z0-9])?\\.)+[A-Za-z0-9-]+", NULL,

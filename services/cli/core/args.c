@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "atoll/changes/v1/changes.atl.h"
-#include "atoll/local/v1/local.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "core/everyday.h"
 #include "core/link.h"
+#include "core/program.h"
 #include "core/suggest.h"
 #include "core/view.h"
+#include "pure/base/array.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
@@ -139,11 +140,6 @@ static bool was_given(const struct cli_args *args, const char *name)
     return (strcmp(name, "node") == 0 && args->node != NULL) || cli_args_value(args, name) != NULL;
 }
 
-static bool runs_program(const struct cli_args *args)
-{
-    return args->command != NULL && args->command->rpc == &atl_rpc_local_v1_Lxc_Exec;
-}
-
 /*
  * Returns true if the next word is the value of a boolean option. After an option of a link, a word that is
  * no boolean is an argument: "pct destroy --purge 200". The same holds where a guest may follow.
@@ -154,7 +150,7 @@ static bool has_boolean_value(const struct reader *r)
     if (r->at + 1 >= r->argc)
         return false;
     const char *next = r->argv[r->at + 1];
-    if (r->args->is_link || runs_program(r->args) || cli_takes_guests(r->args) ||
+    if (r->args->is_link || cli_runs_program(r->args) || cli_takes_guests(r->args) ||
         cli_lists_backups(r->args) || r->positional_at < r->positionals)
         return atl_bool_from_text(next, &value);
     return !atl_text_begins(next, "--") && strcmp(next, "-o") != 0;
@@ -228,6 +224,18 @@ static enum atl_code read_other_option(struct reader *r, const char *name, const
     return ATL_OK;
 }
 
+/* "--publish 80 --publish 443" means "--publish 80,443". Returns false for the first entry, and for other
+ * options. */
+static bool extend_list(struct reader *r, const struct atl_field *field, const char *value)
+{
+    if (!atl_text_is(field->format, "published-port-list") && !atl_text_is(field->format, "guest-alias-list"))
+        return false;
+    struct atl_param *given = ATL_FIND(r->args->params, r->args->count, name, field->name);
+    if (given != NULL)
+        given->value = atl_arena_format(r->arena, "%s,%s", given->value, value);
+    return given != NULL;
+}
+
 static enum atl_code read_parameter(struct reader *r, const char *name, const char *inline_value)
 {
     const struct atl_field *field = find_field(r, &name);
@@ -240,11 +248,14 @@ static enum atl_code read_parameter(struct reader *r, const char *name, const ch
         value = read_value(r, NULL);
     if (value == NULL)
         return atl_fail(r->err, ATL_E_INVALID, name, "--%s needs a value", name);
-    if ((field->flags & ATL_F_SECRET) && !r->args->is_link && strcmp(value, "-") != 0 && value[0] != '@')
+    if ((field->flags & ATL_F_SECRET) && !r->args->is_link && !cli_runs_program(r->args) &&
+        strcmp(value, "-") != 0 && value[0] != '@')
         return atl_fail(r->err, ATL_E_INVALID, name,
                         "--%s is a secret and is not accepted on the command line: use - to read it from "
                         "standard input, or @FILE",
                         name);
+    if (extend_list(r, field, value))
+        return ATL_OK;
     ATL_TRY(add_param(r, name, value));
     /* Links take texts literally, because scripts for the original tools expect that. */
     if (inline_value == NULL && !r->args->is_link && cli_option_reads_text(r->args->command->rpc, field))
@@ -496,7 +507,12 @@ static enum atl_code read_argument(struct reader *r, const char *word)
         return option != NULL ? cli_link_set(args, option, word, r->err) : add_param(r, name, word);
     if (args->link.form == CLI_FORM_EXEC)
         return add_param(r, "command", word);
-    if (runs_program(args) && was_given(args, "vmid")) {
+    if (cli_copies_files(args)) {
+        args->program = args->program ?: atl_arena_array(r->arena, const char *, (size_t)r->argc);
+        args->program[args->program_count++] = word;
+        return ATL_OK;
+    }
+    if (cli_runs_program(args) && was_given(args, "vmid")) {
         read_program(r);
         return ATL_OK;
     }
@@ -623,8 +639,10 @@ static enum atl_code check_complete(struct reader *r)
     ATL_TRY(cli_guest_values_read(args, r->arena, r->err));
     if (cli_takes_guests(args))
         return cli_guests_finish(args, r->arena, r->err);
+    if (cli_copies_files(args))
+        return cli_copy_finish(args, r->arena, r->err);
     ATL_TRY(check_positionals(r));
-    if (runs_program(args) && args->program_count == 0)
+    if (cli_runs_program(args) && args->program_count == 0)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "the program is missing; write it after the id and --");
     return args->is_link ? cli_link_finish(r->commands, args, r->arena, r->err) : ATL_OK;
 }
@@ -647,11 +665,13 @@ static enum atl_code read_next(struct reader *r, const char *word)
         return read_option(r, word + 1);
     if (!is_link && names_output(word))
         return read_named_option(r, "output", word[2] == '\0' ? NULL : word + 2 + (word[2] == '='));
+    if (strcmp(word, "-r") == 0 && cli_copies_files(r->args))
+        return read_option(r, "recursive=1");
     if (strcmp(word, "-y") == 0 && cli_takes_guests(r->args))
         return read_option(r, "yes");
     if (word[0] == '-' && word[1] != '-' && (cli_takes_guests(r->args) || cli_lists_guests(r->args)))
         return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
-    if (strcmp(word, "--") != 0 || !(is_link || runs_program(r->args)))
+    if (strcmp(word, "--") != 0 || !(is_link || cli_runs_program(r->args)))
         return read_word(r, word);
     r->has_seen_dashes = true;
     return ATL_OK;

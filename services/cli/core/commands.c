@@ -135,9 +135,9 @@ const struct cli_command *cli_commands_find_synonym(const struct cli_commands *c
                                                     const char *verb, struct atl_arena *arena)
 {
     /* The first row that gives a command wins. */
-    static const char *const synonyms[][2] = {{"ls", "list"},     {"rm", "delete"},    {"show", "status"},
-                                              {"show", "config"}, {"info", "status"},  {"restart", "reboot"},
-                                              {"shell", "enter"}, {"shell", "console"}};
+    static const char *const synonyms[][2] = {{"ls", "list"},     {"rm", "delete"},     {"show", "status"},
+                                              {"show", "config"}, {"info", "status"},   {"restart", "reboot"},
+                                              {"shell", "enter"}, {"shell", "console"}, {"cp", "copy"}};
     const char *space = strrchr(verb, ' ');
     const char *last = space != NULL ? space + 1 : verb;
     const bool is_guest = atl_text_is(full_noun(noun), "qemu") || atl_text_is(full_noun(noun), "lxc");

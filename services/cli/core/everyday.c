@@ -27,7 +27,11 @@ const struct cli_everyday cli_everyday_commands[] = {
     {"shell", "vm", "GUEST", "Opens a root shell in a container, or the serial console of a virtual machine.",
      "shell web", NULL},
     {"console", "vm", "GUEST", "Opens the text console of a guest. Ctrl+] leaves it.", "console web", NULL},
-    {"exec", "ct", "GUEST -- PROGRAM...", "Runs a program in a container.", "exec web -- df -h", NULL},
+    {"exec", "vm", "GUEST -- PROGRAM...", "Runs a program in a guest.",
+     "exec web -- df -h\nexec db --user postgres -- psql", NULL},
+    {"cp", "vm", "[-r] SOURCE DESTINATION",
+     "Copies files into or out of a guest. Write its side as GUEST:/PATH.",
+     "cp nginx.conf web:/etc/nginx/\ncp -r web:/var/log logs", NULL},
     {"snapshot", "vm", "GUEST... [NAME]",
      "Takes a snapshot of guests. Without a name, it is named after the time.",
      "snapshot web before-upgrade\nsnapshot --tag prod before-upgrade\nsnapshot list web\n"

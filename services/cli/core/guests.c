@@ -62,8 +62,6 @@ enum atl_code cli_guest_check_kind(const struct cli_args *args, json_object *gue
         return ATL_OK;
     const char *kind = is_container(guest) ? "container" : "virtual machine";
     const char *noun = is_container(guest) ? "ct" : "vm";
-    if (atl_text_is(args->command->verb, "exec"))
-        return atl_fail(err, ATL_E_ABSENT, "vmid", "%s is a %s; use atoll vm agent exec", word, kind);
     if (atl_text_is(args->command->noun, "firewall"))
         return atl_fail(err, ATL_E_ABSENT, "vmid", "%s is a %s; use atoll firewall %s", word, kind, noun);
     return atl_fail(err, ATL_E_ABSENT, "vmid", "%s is a %s; use atoll %s", word, kind, noun);

@@ -89,7 +89,6 @@ static const char *find_other_word(const char *noun, const char *word)
         {"vm", "disk add", "vm set GUEST --scsi1 STORAGE:GIB"},
         {"vm", "disk create", "vm set GUEST --scsi1 STORAGE:GIB"},
         {"ct", "volume add", "ct set GUEST --mp0 STORAGE:GIB,mp=/PATH"},
-        {"vm", "exec", "vm agent exec"},
     };
     for (size_t i = 0; i < ATL_COUNT(rows); i++)
         if (atl_text_is(rows[i][0], noun) && strcmp(rows[i][1], word) == 0)

@@ -22,6 +22,8 @@ const char *cli_task_words(const char *type, struct atl_arena *arena)
                                            {"vncproxy", "console"},
                                            {"termproxy", "terminal"},
                                            {"vncshell", "shell"},
+                                           {"guestexec", "run program"},
+                                           {"guestcopy", "copy files"},
                                            {"spiceproxy", "console"},
                                            {"aptupdate", "find updates"},
                                            {"aptupgrade", "update node"},

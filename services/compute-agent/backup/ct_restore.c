@@ -21,6 +21,7 @@
 #include "guest/create.h"
 #include "guest/firewall.h"
 #include "guest/guest.h"
+#include "guest/reach.h"
 #include "io/random.h"
 #include "pure/base/text.h"
 #include "pure/codec/pack.h"
@@ -210,6 +211,8 @@ static enum atl_code build_config(struct restore_op *op, const char *saved, stru
     op->create.live_restore = given.live_restore && !config->template_;
     if (op->create.live_restore)
         op->create.has_start = op->create.start = true;
+    compute_leave_reach_to_original(op->module->compute, op->request, op->create.vmid, &config->base,
+                                    (const ProtobufCMessage *)restore.request->config);
     ATL_TRY(check_config(op, &doc, err));
     avoid_twins(op, &restore, config);
     op->spec->notice = atl_arena_array(op->arena, char *, WARNINGS_MAX);

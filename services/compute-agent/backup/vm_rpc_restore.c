@@ -17,6 +17,7 @@
 #include "guest/firewall.h"
 #include "guest/guest.h"
 #include "guest/ha.h"
+#include "guest/reach.h"
 #include "pure/base/text.h"
 #include "pure/config/cluster_options.h"
 
@@ -147,6 +148,8 @@ static enum atl_code check_overrides(const struct restore_op *op, struct atl_err
 
 static enum atl_code check_settings(struct restore_op *op, struct atl_error *err)
 {
+    compute_leave_reach_to_original(op->qemu->compute, op->request, op->in->vmid, &op->plan.config->base,
+                                    (const ProtobufCMessage *)op->in->config);
     Atoll__Qemu__V1__CreateRequest whole = *op->in;
     whole.config = op->plan.config;
     keep_host_settings(op);

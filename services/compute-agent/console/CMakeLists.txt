@@ -1,5 +1,5 @@
 # Consoles.
-target_sources(atoll-compute-agent PRIVATE link.c revoke.c rpc_open.c rpc_sendkey.c rpc_tickets.c sessions.c
+target_sources(atoll-compute-agent PRIVATE exec.c exec_ct.c exec_vm.c link.c rpc_exec.c revoke.c rpc_open.c rpc_sendkey.c rpc_tickets.c sessions.c
   source.c task.c)
 target_link_libraries(atoll-compute-agent PRIVATE atl_console)
 

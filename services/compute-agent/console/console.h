@@ -7,9 +7,13 @@
 #include "atoll/lxc/v1/console.atl.h"
 #include "atoll/node/v1/console.atl.h"
 #include "atoll/qemu/v1/console.atl.h"
+#include "atoll/qemu/v1/qemu.pb-c.h"
 #include "compute.h"
 #include "stream/stream.h"
 
+struct compute_vm_module;
+
+constexpr int COMPUTE_CONSOLE_SPEC_MAX = 256 << 10;
 constexpr int COMPUTE_CONSOLE_FIRST_PORT = 5900;
 constexpr int COMPUTE_CONSOLE_TICKETS = 100;
 constexpr int COMPUTE_CONSOLE_RELAYS = 512;
@@ -46,7 +50,8 @@ struct compute_console_order {
     uint32_t vmid; /* 0: the node */
     Atoll__Console__V1__Work__Kind kind;
     const char *source;
-    const char *const *argv; /* NULL-terminated, or NULL */
+    const char *const *argv;            /* NULL-terminated, or NULL */
+    const Atoll__Console__V1__Job *job; /* of the kind EXEC */
     const char *title;
     const char *proxy;
     bool has_password;
@@ -66,6 +71,12 @@ uint32_t compute_console_port(const struct compute_console_module *module,
 /* Returns the path of a guest's privileges, or of the node's for vmid 0. */
 const char *compute_console_path(const struct compute_console_module *module, uint32_t vmid,
                                  struct atl_arena *arena);
+
+/* Returns the privilege that the user of a session needs on that path. */
+const char *compute_console_privilege(const Atoll__Console__V1__Work *work);
+/* Returns the configuration of a running VM. Otherwise it fails the request and returns NULL. */
+const Atoll__Qemu__V1__Config *compute_console_require_vm(const struct compute_vm_module *qemu,
+                                                          struct atl_request *request, uint32_t vmid);
 
 /* The handlers get the console module as their user. */
 void compute_console_vm_vnc(struct compute_console_module *module, struct atl_request *request,
@@ -102,6 +113,14 @@ void compute_console_verify(struct compute_console_module *module, struct atl_re
                             const Atoll__Access__V1__VncticketRequest *in);
 enum atl_code compute_console_sendkey(struct compute_console_module *module, struct atl_request *request,
                                       const Atoll__Qemu__V1__SendkeyRequest *in, struct atl_error *err);
+enum atl_code compute_console_vm_exec(struct compute_console_module *module, struct atl_request *request,
+                                      const Atoll__Console__V1__ExecRequest *in, struct atl_error *err);
+enum atl_code compute_console_vm_copy(struct compute_console_module *module, struct atl_request *request,
+                                      const Atoll__Console__V1__CopyRequest *in, struct atl_error *err);
+enum atl_code compute_console_ct_exec(struct compute_console_module *module, struct atl_request *request,
+                                      const Atoll__Console__V1__ExecRequest *in, struct atl_error *err);
+enum atl_code compute_console_ct_copy(struct compute_console_module *module, struct atl_request *request,
+                                      const Atoll__Console__V1__CopyRequest *in, struct atl_error *err);
 
 atl_task_fn compute_console_task;
 

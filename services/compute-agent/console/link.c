@@ -121,6 +121,14 @@ static size_t read_terminal(struct compute_console_link *link, const char *bytes
     if (event == COMPUTE_TERM_FAULT) {
         fail_link(link, link->state == LINK_LOGIN ? "the client sent a wrong user or ticket"
                                                   : "the client sent an invalid message");
+    } else if (event == COMPUTE_TERM_ADMITTED && is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__EXEC)) {
+        if (used < size) {
+            fail_link(link, "the client did not wait for OK");
+            return used;
+        }
+        atl_watch_free(ATL_STEAL(link->client.watch));
+        link->worker->exec_fd = ATL_STEAL_FD(link->client.fd);
+        link->state = LINK_ENDED;
     } else if (event == COMPUTE_TERM_ADMITTED) {
         atl_buf_text(&link->client.unsent, "OK");
         if (!open_source(link))
@@ -155,7 +163,8 @@ static void read_client(struct compute_console_link *link)
     if (link->ssl != NULL)
         compute_spice_read_client(&link->spice, bytes, (size_t)count);
     bool is_terminal = is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__PROGRAM) ||
-                       is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__SERIAL);
+                       is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__SERIAL) ||
+                       is_kind(link, ATOLL__CONSOLE__V1__WORK__KIND__EXEC);
     for (size_t at = 0, size = (size_t)count; at < size && link->state <= LINK_OPEN;) {
         if (is_terminal) {
             at += read_terminal(link, bytes + at, size - at);

@@ -9,8 +9,6 @@
 #include "io/fs.h"
 #include "io/log.h"
 
-constexpr int SPEC_MAX = 64 << 10;
-
 constexpr atl_ns CHECK_PERIOD = 3 * ATL_SECOND;
 
 static bool is_allowed(const struct compute_console_module *module, const char *owner,
@@ -20,7 +18,7 @@ static bool is_allowed(const struct compute_console_module *module, const char *
     char *token = atl_arena_strdup(arena, owner);
     const char *user = strsep(&token, "!");
     const struct atl_principal principal = {.service = "api-gateway", .user = user, .token = token};
-    const char *const privilege[] = {work->vmid != 0 ? "VM.Console" : "Sys.Console", NULL};
+    const char *const privilege[] = {compute_console_privilege(work), NULL};
     if (work->has_stamp && work->stamp != atl_acl_stamp(atl_authorizer_acl(authorizer), owner))
         return false;
     return !atl_authorizer_is_logged_out(authorizer, work->session) &&
@@ -34,7 +32,7 @@ static void check_session(const struct compute_console_module *module, const str
     const char *path = atl_arena_format(arena, "%s/tasks/compute-agent/%s/spec",
                                         module->compute->options.state_dir, task->upid);
     ATL_BUF_AT_EXIT struct atl_buf spec = {0};
-    if (atl_fs_read(path, SPEC_MAX, NULL, &spec, NULL) != ATL_OK)
+    if (atl_fs_read(path, COMPUTE_CONSOLE_SPEC_MAX, NULL, &spec, NULL) != ATL_OK)
         return; /* the task has just ended */
     Atoll__Console__V1__Work *work =
         atoll__console__v1__work__unpack(NULL, spec.length, (const uint8_t *)spec.data);

@@ -21,9 +21,8 @@ static void refuse(struct atl_request *request, enum atl_code code, const char *
 
 /* --- virtual machines --- */
 
-/* Returns the configuration of a running VM. Otherwise it fails the request and returns NULL. */
-static const Atoll__Qemu__V1__Config *require_vm(const struct compute_vm_module *qemu,
-                                                 struct atl_request *request, uint32_t vmid)
+const Atoll__Qemu__V1__Config *compute_console_require_vm(const struct compute_vm_module *qemu,
+                                                          struct atl_request *request, uint32_t vmid)
 {
     struct compute_file file;
     struct atl_error error = {0};
@@ -53,7 +52,7 @@ static void start_vm_session(const struct compute_vm_module *qemu, struct atl_re
 static void open_screen(struct atl_request *request, const ProtobufCMessage *input, void *qemu)
 {
     const Atoll__Qemu__V1__VncproxyRequest *in = (const void *)input;
-    const Atoll__Qemu__V1__Config *config = require_vm(qemu, request, in->vmid);
+    const Atoll__Qemu__V1__Config *config = compute_console_require_vm(qemu, request, in->vmid);
     if (config == NULL)
         return;
     if (strcmp(display_of(config), "none") == 0 || atl_text_begins(display_of(config), "serial")) {
@@ -86,7 +85,7 @@ static const char *find_serial(const Atoll__Qemu__V1__Config *config, const char
 static void open_serial(struct atl_request *request, const ProtobufCMessage *input, void *qemu)
 {
     const Atoll__Qemu__V1__TermproxyRequest *in = (const void *)input;
-    const Atoll__Qemu__V1__Config *config = require_vm(qemu, request, in->vmid);
+    const Atoll__Qemu__V1__Config *config = compute_console_require_vm(qemu, request, in->vmid);
     if (config == NULL)
         return;
     const char *wanted = in->serial;
@@ -109,7 +108,7 @@ static void open_serial(struct atl_request *request, const ProtobufCMessage *inp
 static void open_spice(struct atl_request *request, const ProtobufCMessage *input, void *qemu)
 {
     const Atoll__Qemu__V1__SpiceproxyRequest *in = (const void *)input;
-    const Atoll__Qemu__V1__Config *config = require_vm(qemu, request, in->vmid);
+    const Atoll__Qemu__V1__Config *config = compute_console_require_vm(qemu, request, in->vmid);
     if (config == NULL)
         return;
     if (!atl_text_begins(display_of(config), "qxl")) {

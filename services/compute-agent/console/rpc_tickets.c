@@ -121,7 +121,7 @@ enum atl_code compute_console_attach(struct compute_console_module *module, stru
         refuse_ticket(request);
         return ATL_OK;
     }
-    const char *const privilege[] = {ticket->work.vmid != 0 ? "VM.Console" : "Sys.Console", NULL};
+    const char *const privilege[] = {compute_console_privilege(&ticket->work), NULL};
     ATL_TRY(atl_authorizer_require(module->compute->authorizer, atl_request_principal(request), ticket->path,
                                    privilege, err));
     reply_offer(module, request, ticket);

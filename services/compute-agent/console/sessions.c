@@ -89,6 +89,13 @@ const char *compute_console_path(const struct compute_console_module *module, ui
                      : atl_arena_format(arena, "/nodes/%s", module->compute->options.node);
 }
 
+const char *compute_console_privilege(const Atoll__Console__V1__Work *work)
+{
+    if (work->kind == ATOLL__CONSOLE__V1__WORK__KIND__EXEC)
+        return "VM.Exec";
+    return work->vmid != 0 ? "VM.Console" : "Sys.Console";
+}
+
 /* Returns a free slot, otherwise that of a spent ticket, or NULL. */
 static struct compute_console_ticket *choose_slot(struct compute_console_module *module)
 {
@@ -328,7 +335,9 @@ void compute_console_start(struct compute_console_module *module, struct atl_req
     ticket->request = request;
     fill_ticket(module, ticket, order);
     const char *id = order->vmid != 0 ? atl_arena_format(&ticket->arena, "%" PRIu32, order->vmid) : "";
-    if (compute_task_begin(module->compute, request, order->task_type, id, &ticket->work.base, ticket->upid,
+    Atoll__Console__V1__Work work = ticket->work; /* the ticket outlives the job */
+    pb_console_work_set_job(&work, order->job);
+    if (compute_task_begin(module->compute, request, order->task_type, id, &work.base, ticket->upid,
                            &error) != ATL_OK) {
         free_ticket(ticket);
         atl_request_fail(request, &error, NULL);
@@ -345,10 +354,12 @@ void compute_console_start(struct compute_console_module *module, struct atl_req
 
 ATL_HANDLERS(qemu_v1_QemuConsole, struct compute_console_module, .Vncproxy = compute_console_vm_vnc,
              .Termproxy = compute_console_vm_term, .Spiceproxy = compute_console_vm_spice,
-             .Vncwebsocket = compute_console_vm_websocket, .Sendkey_try = compute_console_sendkey);
+             .Vncwebsocket = compute_console_vm_websocket, .Sendkey_try = compute_console_sendkey,
+             .Exec_try = compute_console_vm_exec, .Copy_try = compute_console_vm_copy);
 ATL_HANDLERS(lxc_v1_LxcConsole, struct compute_console_module, .Termproxy = compute_console_ct_term,
              .Vncproxy = compute_console_ct_vnc, .Spiceproxy = compute_console_ct_spice,
-             .Vncwebsocket = compute_console_ct_websocket);
+             .Vncwebsocket = compute_console_ct_websocket, .Exec_try = compute_console_ct_exec,
+             .Copy_try = compute_console_ct_copy);
 ATL_HANDLERS(node_v1_NodeConsole, struct compute_console_module, .Termproxy = compute_console_node_term,
              .Vncshell = compute_console_node_vnc, .Spiceshell = compute_console_node_spice,
              .Vncwebsocket = compute_console_node_websocket);
@@ -384,10 +395,10 @@ static void module_close(void *self)
     free(module);
 }
 
-static const struct atl_task_type task_types[] = {{"vncproxy", compute_console_task},
-                                                  {"vncshell", compute_console_task},
-                                                  {"spiceproxy", compute_console_task},
-                                                  {"spiceshell", compute_console_task}};
+static const struct atl_task_type task_types[] = {
+    {"vncproxy", compute_console_task},   {"vncshell", compute_console_task},
+    {"spiceproxy", compute_console_task}, {"spiceshell", compute_console_task},
+    {"guestexec", compute_console_task},  {"guestcopy", compute_console_task}};
 
 const struct compute_module compute_console_module = {
     .name = "console",

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "console/exec.h"
 #include "console/worker.h"
 #include "drivers/driver.h"
 #include "io/fs.h"
@@ -148,8 +149,12 @@ static void close_worker(struct compute_console_worker *worker)
 static enum atl_code run_session(struct atl_task *task, const Atoll__Console__V1__Work *work,
                                  struct atl_error *err)
 {
-    struct compute_console_worker worker = {
-        .task = task, .loop = atl_task_loop(task), .work = work, .held_fd = -1, .painter_fd = -1};
+    struct compute_console_worker worker = {.task = task,
+                                            .loop = atl_task_loop(task),
+                                            .work = work,
+                                            .held_fd = -1,
+                                            .painter_fd = -1,
+                                            .exec_fd = -1};
     struct listener listener = {.worker = &worker, .fd = -1};
     enum atl_code code =
         work->kind == ATOLL__CONSOLE__V1__WORK__KIND__SPICE ? prepare_spice(&worker, err) : ATL_OK;
@@ -162,6 +167,8 @@ static enum atl_code run_session(struct atl_task *task, const Atoll__Console__V1
         (void)unlink(work->socket); /* the agent may have removed it */
         (void)close(listener.fd);
     }
+    if (worker.exec_fd >= 0)
+        code = compute_exec_serve(task, work, worker.exec_fd, err);
     close_worker(&worker);
     if (code == ATL_OK && worker.error.code != ATL_OK)
         return atl_fail_as(err, worker.error.code, NULL, worker.error.text, worker.error.coding);

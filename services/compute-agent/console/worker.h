@@ -22,6 +22,7 @@ struct compute_console_worker {
     bool has_program_ended;
     bool was_connected; /* a client has sent the token */
     int held_fd;        /* the lock of the serial port, or the program's side of the terminal; -1: none */
+    int exec_fd;        /* the client of the kind EXEC, after its login; -1: none */
     struct atl_error error;
 };
 

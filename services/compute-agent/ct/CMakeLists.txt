@@ -9,9 +9,9 @@ pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 
 # Shared by the helpers: private mounts, and a sandbox inside the container's root.
 atl_library(ct_helper helper/fill.c helper/host_keys.c helper/host_paths.c helper/idmap.c helper/mmp.c helper/mounts.c
-  helper/sandbox.c helper/setup.c helper/spec.c helper/timezone.c
+  helper/sandbox.c helper/setup.c helper/spec.c helper/targets.c helper/timezone.c
   LIBS compute_core atl_tool atl_os atl_pure atl_proto)
-foreach(helper lxc-start lxc-plug lxc-await lxc-setup lxc-unpack lxc-files)
+foreach(helper lxc-start lxc-plug lxc-await lxc-setup lxc-unpack lxc-files lxc-exec)
   file(GLOB helper_sources CONFIGURE_DEPENDS ${helper}/*.c)
   add_executable(atoll-${helper} ${helper_sources})
   target_link_libraries(atoll-${helper} PRIVATE ct_helper atl_flags)
@@ -33,3 +33,4 @@ endif()
 target_link_libraries(atoll-lxc-plug PRIVATE atl_io)
 target_link_libraries(atoll-lxc-unpack PRIVATE atl_file_streams PkgConfig::ARCHIVE)
 target_link_libraries(atoll-lxc-files PRIVATE atl_file_streams)
+target_link_libraries(atoll-lxc-exec PRIVATE atl_file_streams PkgConfig::LXC)

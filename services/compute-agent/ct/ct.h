@@ -201,4 +201,8 @@ const char *compute_ct_mac_prefix(const struct compute_ct_module *module, struct
 /* spare_key.c. Does nothing unless a container has asked for a key. */
 void compute_ct_refill_spare_key(struct compute_ct_module *module);
 
+/* Fails unless the container runs. For `runs_program`, it must not be paused. Errors: ATL_E_STATE. */
+enum atl_code compute_ct_check_enterable(struct compute_ct_module *module, uint32_t vmid, bool runs_program,
+                                         struct atl_error *err);
+
 #endif

@@ -271,3 +271,15 @@ enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, st
         ATL_TRY(module->driver->interfaces(&guest->run, atl_request_arena(request), &reply, err));
     return atl_request_reply(request, &reply.base);
 }
+
+enum atl_code compute_ct_check_enterable(struct compute_ct_module *module, uint32_t vmid, bool runs_program,
+                                         struct atl_error *err)
+{
+    if (compute_ct_refresh_guest(module, vmid) == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"), vmid);
+    if (module->driver != &compute_ct_real_driver)
+        return atl_fail(err, ATL_E_STATE, NULL, "a simulated container has no processes and no files");
+    if (runs_program && compute_ct_is_frozen(&module->host, vmid))
+        return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " is paused; resume it first", vmid);
+    return ATL_OK;
+}

@@ -95,8 +95,12 @@ enum atl_code compute_ct_check_host(struct compute_ct_task *worker, const struct
 {
     const struct compute_guest_task *guest = &worker->guest;
     struct stat info;
+    Atoll__Lxc__V1__Mount **mounts =
+        atl_arena_array(&worker->arena, Atoll__Lxc__V1__Mount *, plan->mount_count + 1);
     for (size_t i = 0; i < plan->mount_count; i++) {
-        const Atoll__Lxc__V1__Mount *mount = compute_ct_mount_build(&plan->mounts[i], &worker->arena);
+        const Atoll__Lxc__V1__Mount *mount = mounts[i] =
+            compute_ct_mount_build(&plan->mounts[i], &worker->arena);
+        ATL_TRY(compute_guest_pass_setting(guest, mount->slot, compute_ct_check_target(mounts, i, err), err));
         if (plan->mounts[i].bind)
             ATL_TRY(compute_guest_pass_setting(guest, mount->slot, compute_ct_check_bind(mount, err), err));
     }

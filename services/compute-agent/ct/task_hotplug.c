@@ -16,7 +16,6 @@ static enum atl_code describe_mount(struct compute_ct_task *worker, const struct
     size_t at = 0;
     while (strcmp(plan->mounts[at].slot, slot) != 0) /* the plan has every mount point */
         at++;
-    spec->target = atl_arena_strdup(&worker->arena, plan->mounts[at].target);
     return compute_ct_task_mount(worker, &plan->mounts[at], &spec->mount, err);
 }
 

@@ -3,6 +3,7 @@
 
 #include "compute.h"
 #include "core/guest/startup.h"
+#include "guest/reach.h"
 #include "guest/tags.h"
 #include "tree/cache_text.h"
 
@@ -45,7 +46,9 @@ enum atl_code compute_check_settings(const struct compute_agent *compute, struct
     if (code != ATL_OK && !knows_tags)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "the node is still reading the tags of the cluster; try again");
-    return code != ATL_OK ? code : compute_check_claims(compute, request, &complete, err);
+    ATL_TRY(code);
+    ATL_TRY(compute_check_reach(compute, request, &complete, err));
+    return compute_check_claims(compute, request, &complete, err);
 }
 
 enum atl_code compute_require_host(const struct compute_agent *compute, const struct atl_request *request,

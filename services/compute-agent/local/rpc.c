@@ -32,22 +32,20 @@ static void reply_entrance(struct compute_agent *compute, struct atl_request *re
     struct atl_error error = {0};
     if (!require_guest(compute, request, &compute_ct_kind, vmid))
         return;
-    const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, vmid);
-    if (guest == NULL)
-        (void)atl_fail(&error, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"),
-                       vmid);
-    else if (module->driver != &compute_ct_real_driver)
-        (void)atl_fail(&error, ATL_E_STATE, NULL, "a simulated container has no processes and no files");
-    else if (runs_program && compute_ct_is_frozen(&module->host, vmid))
-        (void)atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " is paused; resume it first", vmid);
-    if (guest == NULL || error.code != ATL_OK) {
+    struct compute_ct_doc doc;
+    if (compute_ct_check_enterable(module, vmid, runs_program, &error) != ATL_OK ||
+        compute_ct_load_doc(module, vmid, atl_request_arena(request), &doc, &error) != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;
     }
+    const struct compute_ct_guest *guest = compute_ct_find_guest(module, vmid);
+    const Atoll__Lxc__V1__Config *config = doc.now->config;
     auto reply = pb_local_entrance();
     reply.lxc_path = module->host.run_dir;
     reply.pid = (uint32_t)guest->run.init;
     reply.started = guest->run.init_start;
+    pb_local_entrance_set_is_application(&reply, config->oci != NULL || config->user != NULL ||
+                                                     config->workdir != NULL);
     (void)atl_request_reply(request, &reply.base);
 }
 

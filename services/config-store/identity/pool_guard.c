@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/pool/v1/pool.msg.h"
+#include "pure/base/text.h"
 #include "tree/objects.h"
 
 /* Commits the queued transactions first, because the authorizer knows only committed members. */
@@ -124,7 +125,19 @@ static bool may_set_limits(struct config_edit *edit, const char *pool)
 static bool is_given(const Atoll__Pool__V1__PoolLimits *change)
 {
     return change != NULL && (change->has_max_guests || change->has_max_cores || change->has_max_memory ||
-                              change->has_max_disk);
+                              change->has_max_disk || change->ports != NULL);
+}
+
+/* The ports are a right on the nodes, which only its holder can pass on. */
+static bool may_set_ports(struct config_edit *edit, const Atoll__Pool__V1__PoolLimits *before,
+                          const char *ports)
+{
+    struct atl_subject caller = config_edit_caller(edit, atl_authorizer_acl(edit->config->authorizer));
+    struct atl_error error;
+    return ports == NULL || ports[strspn(ports, "0,; ")] == '\0' ||
+           (before != NULL && atl_text_is(before->ports, ports)) ||
+           atl_subject_need(&caller, "/nodes", (const char *const[]){"Sys.Modify", NULL}, &error) == ATL_OK ||
+           config_edit_refuse(edit, &error);
 }
 
 bool config_pool_guard_edit(struct config_edit *edit, const char *pool,
@@ -133,6 +146,8 @@ bool config_pool_guard_edit(struct config_edit *edit, const char *pool,
     struct atl_arena *arena = atl_request_arena(edit->request);
     struct config_pools pools = current_pools(edit->config, arena);
     if (is_given(change)) {
+        if (!may_set_ports(edit, config_pool_limits(&pools.limits, pool), change->ports))
+            return false;
         config_pool_limits_change(&pools.limits, pool, change);
         if (!may_set_limits(edit, pool) || !store_limits(edit, &pools.limits))
             return false;

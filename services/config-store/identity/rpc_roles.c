@@ -7,13 +7,12 @@
 #include "identity/rpc_users.h"
 #include "tree/file_edit.h"
 
-/* The list of Administrator is that of Proxmox VE, because tools copy it. A token gets no more from that
- * role. */
+/* The list of Administrator is that of Proxmox VE, because tools copy it. */
 static struct atl_list privileges_of(const struct atl_acl *acl, const char *role, struct atl_arena *arena)
 {
     struct atl_list names = {0};
-    const atl_privs privs = atl_acl_rule_privs(
-        acl, &(struct atl_rule){.kind = ATL_SUBJECT_TOKEN, .role = atl_arena_strdup(arena, role)});
+    const atl_privs privs =
+        atl_acl_role_privs(acl, role) & ~(strcmp(role, "Administrator") == 0 ? atl_privs_own() : 0);
     for (size_t bit = 0; bit < atl_priv_count; bit++)
         if ((privs >> bit & 1) != 0)
             atl_list_append(&names, atl_priv_names[bit], arena);

@@ -48,6 +48,7 @@ struct sdn_addresses {
     struct atl_error write_error;
     struct sdn_address_write *write; /* NULL: none is under way */
     uint64_t faults_hash;            /* suppresses repeated warnings in the log */
+    uint64_t aliases_hash;           /* of those in the files of dnsmasq */
     uint64_t dhcp_failure_hash;
     bool has_servers; /* these two are false until the files are read again */
     bool has_reservations;

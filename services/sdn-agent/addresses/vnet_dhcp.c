@@ -7,6 +7,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "pure/base/fnv.h"
+#include "tree/cache_text.h"
 
 constexpr int FILE_BYTES_MAX = 64 << 20;
 
@@ -16,6 +17,8 @@ struct round {
     const struct sdn_dhcp_state *running;
     size_t running_count;
     bool *is_kept;
+    struct atl_map aliases;
+    uint64_t aliases_hash;
     bool is_complete; /* false: a daemon that was starting needs another round */
 };
 
@@ -88,6 +91,21 @@ static void log_failure(struct sdn_addresses *addresses, const struct atl_error 
     addresses->dhcp_failure_hash = hash;
 }
 
+static void add_guest_aliases(const char *path, const struct atl_file *file, void *user)
+{
+    struct round *round = user;
+    const uint32_t vmid = sdn_guest_path_vmid(path);
+    const char *text = vmid != 0 && strstr(file->bytes, "aliases") != NULL
+                           ? sdn_guest_setting(atl_tree_cache_plain(file), "aliases", &round->arena)
+                           : NULL;
+    if (text == NULL)
+        return;
+    const struct atl_list list = atl_list_from_text(text, &round->arena);
+    const char *id = atl_arena_format(&round->arena, "%" PRIu32, vmid);
+    atl_map_put(&round->aliases, id, atl_arena_copy(&round->arena, &list, sizeof list), &round->arena);
+    round->aliases_hash += atl_fnv64_text(atl_fnv64_text(ATL_FNV64_INIT, id), text);
+}
+
 void sdn_addresses_serve_dhcp(struct sdn_addresses *addresses, const struct sdn_links *links)
 {
     struct sdn *sdn = addresses->sdn;
@@ -98,6 +116,11 @@ void sdn_addresses_serve_dhcp(struct sdn_addresses *addresses, const struct sdn_
     if (!atl_tree_cache_ready(sdn->tree_cache) || dnsmasq.config->fault != NULL || links->count == 0)
         return;
     dnsmasq.reservations = sdn_addresses_reservations(addresses);
+    if (dnsmasq.reservations->count > 0)
+        atl_tree_cache_each(sdn->tree_cache, "nodes/", add_guest_aliases, &round);
+    addresses->is_dhcp_outdated |= round.aliases_hash != addresses->aliases_hash;
+    addresses->aliases_hash = round.aliases_hash;
+    dnsmasq.aliases = round.aliases;
     round.running = sdn_dhcp_states(sdn->dhcp, &round.arena, &round.running_count);
     round.is_kept = atl_arena_array(&round.arena, bool, round.running_count + 1);
     for (size_t i = 0; i < dnsmasq.config->files[SDN_VNETS].count; i++) {

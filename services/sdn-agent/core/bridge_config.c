@@ -231,6 +231,7 @@ const char *sdn_dhcp_text(const struct sdn_bridge_config *bridge_config, int lin
                             "except-interface=lo\n"
                             "listen-address=%s\n"
                             "pid-file=%s/dnsmasq-%s.pid\n"
+                            "addn-hosts=%s/dnsmasq-%s.names\n"
                             "dhcp-leasefile=%s/dnsmasq-%s.leases\n"
                             "dhcp-range=%s,%s,%s,%u\n"
                             "dhcp-authoritative\n"
@@ -239,9 +240,10 @@ const char *sdn_dhcp_text(const struct sdn_bridge_config *bridge_config, int lin
                             "domain-needed\n"
                             "bogus-priv\n",
                             bridge_config->name, link, bridge_config->name, own->text, paths->run,
-                            bridge_config->name, paths->state, bridge_config->name,
-                            bridge_config->dhcp_first.text, bridge_config->dhcp_last.text,
-                            format_ipv4(mask_of(own), arena), bridge_config->lease_seconds, own->text);
+                            bridge_config->name, paths->run, bridge_config->name, paths->state,
+                            bridge_config->name, bridge_config->dhcp_first.text,
+                            bridge_config->dhcp_last.text, format_ipv4(mask_of(own), arena),
+                            bridge_config->lease_seconds, own->text);
 }
 
 /* --- leases --- */

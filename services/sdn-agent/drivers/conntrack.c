@@ -203,6 +203,8 @@ enum atl_code sdn_conntrack_add(const struct sdn_conntrack_guest *guest,
 struct removal {
     const struct sdn_conntrack_end *ends;
     size_t count;
+    bool (*is_outdated)(const struct sdn_conntrack_flow *flow, void *user); /* may be NULL */
+    void *user;
     struct nfct_handle *handle; /* the other one is busy with the listing */
 };
 
@@ -227,20 +229,35 @@ static bool has_end(const struct nf_conntrack *entry, const struct sdn_conntrack
     return false;
 }
 
+static bool is_outdated_entry(const struct nf_conntrack *entry, const struct removal *removal)
+{
+    const uint8_t protocol = nfct_get_attr_u8(entry, ATTR_L4PROTO);
+    if (removal->is_outdated == NULL || nfct_get_attr_u8(entry, ATTR_L3PROTO) != AF_INET ||
+        (protocol != IPPROTO_TCP && protocol != IPPROTO_UDP))
+        return false;
+    const uint32_t dest = nfct_get_attr_u32(entry, ATTR_ORIG_IPV4_DST);
+    const uint32_t answerer = nfct_get_attr_u32(entry, ATTR_REPL_IPV4_SRC);
+    const struct sdn_conntrack_flow flow = {.dest = atl_cidr_from_bytes(&dest, sizeof dest),
+                                            .answerer = atl_cidr_from_bytes(&answerer, sizeof answerer),
+                                            .dport = ntohs(nfct_get_attr_u16(entry, ATTR_ORIG_PORT_DST)),
+                                            .is_udp = protocol == IPPROTO_UDP};
+    return removal->is_outdated(&flow, removal->user);
+}
+
 static int remove_entry(enum nf_conntrack_msg_type, struct nf_conntrack *entry, void *user)
 {
     const struct removal *removal = user;
     size_t at = 0;
     while (at < removal->count && !has_end(entry, &removal->ends[at]))
         at++;
-    if (at < removal->count)
+    if (at < removal->count || is_outdated_entry(entry, removal))
         (void)nfct_query(removal->handle, NFCT_Q_DESTROY, entry); /* it may just have expired */
     return NFCT_CB_CONTINUE;
 }
 
-enum atl_code sdn_conntrack_remove(const struct sdn_conntrack_end *ends, size_t count, struct atl_error *err)
+static enum atl_code remove_entries(struct removal removal, struct atl_error *err)
 {
-    struct removal removal = {.ends = ends, .count = count, .handle = nfct_open(CONNTRACK, 0)};
+    removal.handle = nfct_open(CONNTRACK, 0);
     if (removal.handle == NULL)
         return fail(err, errno);
     struct nfct_handle *handle = nfct_open(CONNTRACK, 0);
@@ -252,6 +269,18 @@ enum atl_code sdn_conntrack_remove(const struct sdn_conntrack_end *ends, size_t 
         (void)nfct_close(handle);
     (void)nfct_close(removal.handle);
     return is_read ? ATL_OK : fail(err, cause);
+}
+
+enum atl_code sdn_conntrack_remove(const struct sdn_conntrack_end *ends, size_t count, struct atl_error *err)
+{
+    return remove_entries((struct removal){.ends = ends, .count = count}, err);
+}
+
+enum atl_code sdn_conntrack_remove_flows(bool (*is_outdated)(const struct sdn_conntrack_flow *flow,
+                                                             void *user),
+                                         void *user, struct atl_error *err)
+{
+    return remove_entries((struct removal){.is_outdated = is_outdated, .user = user}, err);
 }
 
 /* --- events --- */

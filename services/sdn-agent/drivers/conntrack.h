@@ -32,6 +32,17 @@ struct sdn_conntrack_end {
 };
 /* Removes the entries that have one of the ends. Errors: ATL_E_IO. */
 enum atl_code sdn_conntrack_remove(const struct sdn_conntrack_end *ends, size_t count, struct atl_error *err);
+/* A connection of TCP or UDP over IPv4. */
+struct sdn_conntrack_flow {
+    struct atl_cidr dest;     /* of its first packet */
+    struct atl_cidr answerer; /* differs from `dest` if the node has translated that */
+    uint16_t dport;
+    bool is_udp;
+};
+/* Removes the entries that the function selects. Errors: ATL_E_IO. */
+enum atl_code sdn_conntrack_remove_flows(bool (*is_outdated)(const struct sdn_conntrack_flow *flow,
+                                                             void *user),
+                                         void *user, struct atl_error *err);
 /* Appends a line such as "[NEW] tcp 6 120 SYN_SENT src=...", without its end. Returns false for no event. */
 bool sdn_conntrack_describe(const struct nlmsghdr *event, struct atl_buf *out);
 

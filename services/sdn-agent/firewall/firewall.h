@@ -24,6 +24,8 @@ bool sdn_firewall_is_loading(const struct sdn_firewall *firewall);
 void sdn_firewall_update(struct sdn_firewall *firewall);
 /* Does the same after a batch of changes. Returns true if the batch had only files of the firewall. */
 bool sdn_firewall_follow_tree(struct sdn_firewall *firewall);
+/* Lets the IP filters pass the addresses that the node has leased. */
+void sdn_firewall_follow_leases(struct sdn_firewall *firewall);
 /* Also follows the node's addresses, and restores what another program has removed. */
 void sdn_firewall_repair(struct sdn_firewall *firewall);
 

@@ -71,7 +71,7 @@ static const char *add_assigned(const char *list, const struct sdn_reservation *
 const char *sdn_fw_assigned(struct sdn *sdn, const struct sdn_port *port, struct atl_arena *arena)
 {
     const struct sdn_reservations *all = sdn_addresses_reservations(sdn->addresses);
-    const char *list = NULL;
+    const char *list = atl_arena_copy_text(arena, sdn_leases_find(sdn->leases, port->bridge, port->mac));
     size_t at = 0;
     for (const struct sdn_reservation *found;
          (found = sdn_reservations_next_of(all, port->bridge, port->mac, &at)) != NULL;)
@@ -142,7 +142,7 @@ uint64_t sdn_fw_members_hash(struct sdn_firewall *firewall)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_fw_members members = read_members(firewall->sdn, &arena);
-    uint64_t sum = 1;
+    uint64_t sum = sdn_leases_hash(firewall->sdn->leases) | 1;
     for (const struct sdn_fw_member *member = members.items; member < members.items + members.count;
          member++) {
         const char *const texts[] = {member->tags, member->pool, member->addresses, member->assigned};

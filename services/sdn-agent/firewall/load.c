@@ -391,6 +391,12 @@ static void follow_deletions(struct sdn_firewall *firewall)
     sdn_fw_log_note_revision(firewall->sdn);
 }
 
+void sdn_firewall_follow_leases(struct sdn_firewall *firewall)
+{
+    firewall->may_have_new_members = true;
+    sdn_firewall_update(firewall);
+}
+
 bool sdn_firewall_follow_tree(struct sdn_firewall *firewall)
 {
     const bool only_rules = firewall->has_new_rules && !firewall->may_have_new_members;

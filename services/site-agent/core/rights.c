@@ -72,7 +72,7 @@ static atl_privs privileges_of(const char *const *names)
 /* The site checks Data.Destroy itself, against the token with which this cluster calls it. */
 static bool are_all(atl_privs privs)
 {
-    return (privs | atl_priv_destroy()) == atl_privs_all();
+    return (privs | atl_privs_own()) == atl_privs_all();
 }
 
 static atl_privs find_granted(const struct site_viewer *viewer, const char *folder, const char *name,

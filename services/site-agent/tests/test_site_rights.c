@@ -88,7 +88,9 @@ static void no_privilege_opens_more_methods_than_at_home(void **)
         assert_int_equal(compare_methods(atl_priv_names[i], "/"), 2 * of_pool);
         effective += of_pool > 0;
     }
-    assert_int_equal(effective, 7); /* VM.GuestAgent.Unrestricted includes VM.GuestAgent.Audit */
+    /* VM.GuestAgent.Unrestricted includes VM.GuestAgent.Audit. VM.Exec opens only vncwebsocket, and gets no
+     * ticket. */
+    assert_int_equal(effective, 8);
 }
 
 static void rules_reach_a_guest_as_the_manual_says(void **)

@@ -154,7 +154,7 @@ const replication = ({ id, vmid }: Params) =>
     on(`/vms/${parseInt(toText(id)) || toText(vmid) || SOME}`, 'VM.Replicate');
 const poolLimits = ({ poolid }: Params) =>
     when(
-        'max-guests max-cores max-memory max-disk',
+        'max-guests max-cores max-memory max-disk ports',
         on(`/pool/${toText(poolid)}`.replace(/\/[^/]*$/, ''), 'Pool.Allocate'),
     );
 const sdnList = (kind: string) => on(`/sdn/${kind}/${SOME}`, 'SDN.Audit', 'SDN.Allocate');

@@ -41,6 +41,7 @@ MEANINGS = {
     "VM.Config.Network": "Add, change and remove the network interfaces of a guest.",
     "VM.Config.Options": "Change the other settings of a guest, such as its tags and its start at boot.",
     "VM.Console": "Open the console of a guest.",
+    "VM.Exec": "Run programs as root in a guest, and copy its files. The role Administrator has it without listing it.",
     "VM.GuestAgent.Audit": "Read information from the guest agent.",
     "VM.GuestAgent.FileRead": "Read files in a VM through the guest agent.",
     "VM.GuestAgent.FileSystemMgmt": "Freeze, thaw and trim the file systems of a VM through the guest agent.",

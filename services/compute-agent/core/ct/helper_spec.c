@@ -65,6 +65,11 @@ Atoll__Lxc__V1__Setup *compute_ct_setup_build(const Atoll__Lxc__V1__Config *conf
     setup->net = atl_arena_array(arena, Atoll__Lxc__V1__SetupNet *, config->n_net + 1);
     for (size_t i = 0; i < config->n_net; i++) {
         const Atoll__Lxc__V1__Net *net = config->net[i]->value;
+        if (net != NULL && net->host_managed && atl_text_is(net->ip, "dhcp") && config->nameserver == NULL) {
+            pb_lxc_setup_set_follows_lease(setup, true);
+            setup->searchdomain =
+                config->searchdomain; /* a name in the node's domain would hide that of a guest */
+        }
         if (net == NULL || net->name == NULL || (net->has_host_managed && net->host_managed))
             continue;
         auto entry = pb_lxc_setup_net_new(arena);
@@ -109,6 +114,8 @@ Atoll__Lxc__V1__Mount *compute_ct_mount_build(const struct compute_ct_mount *mou
     pb_lxc_mount_copy_uid_map(entry, arena, mount->uid_map);
     pb_lxc_mount_copy_gid_map(entry, arena, mount->gid_map);
     pb_lxc_mount_copy_inherit(entry, arena, mount->keepattrs && !mount->ro ? mount->target : NULL);
+    pb_lxc_mount_copy_target(entry, arena, mount->target);
+    pb_lxc_mount_set_is_host_path(entry, mount->is_host_folder);
     pb_lxc_mount_set_image(entry, false);
     pb_lxc_mount_set_ro(entry, mount->ro);
     pb_lxc_mount_set_quota(entry, mount->quota);

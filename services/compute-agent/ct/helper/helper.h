@@ -80,6 +80,21 @@ enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given, struct 
 struct stat;
 /* Errors of both: ATL_E_STATE the host lacks it. */
 enum atl_code compute_ct_check_bind(const Atoll__Lxc__V1__Mount *mount, struct atl_error *err);
+
+/* --- targets.c. A list of mounts begins with the root, and has parents first. Errors: ATL_E_STATE. --- */
+
+/* True if the source is a single file of the host. */
+bool compute_ct_mount_is_file(const Atoll__Lxc__V1__Mount *mount);
+/* Creates the missing targets, after compute_ct_mount_volumes(). */
+enum atl_code compute_ct_create_targets(const char *folder, Atoll__Lxc__V1__Mount *const *mounts,
+                                        size_t count, const Atoll__Lxc__V1__IdMap *map,
+                                        struct atl_error *err);
+/* Does the same for one mount in the container's mount namespace, and opens the target with O_PATH. */
+enum atl_code compute_ct_open_target(const Atoll__Lxc__V1__Mount *mount, bool is_file,
+                                     const Atoll__Lxc__V1__IdMap *map, int *ret_fd, struct atl_error *err);
+/* Predicts that for a target in a folder of the host. It does not look into volumes. */
+enum atl_code compute_ct_check_target(Atoll__Lxc__V1__Mount *const *mounts, size_t index,
+                                      struct atl_error *err);
 enum atl_code compute_ct_find_device(const Atoll__Lxc__V1__Device *device, struct stat *ret_info,
                                      struct atl_error *err);
 

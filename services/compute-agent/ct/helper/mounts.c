@@ -133,7 +133,7 @@ static enum atl_code mount_folder(const Atoll__Lxc__V1__Mount *mount_, const cha
         return atl_fail(err, ATL_E_INVALID, NULL, "%s: quota: the volume is a folder", mount_->slot);
     if (mount(mount_->source, target, NULL, MS_BIND, NULL) != 0 ||
         mount_setattr(AT_FDCWD, target, 0, &attributes, sizeof attributes) != 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot mount the folder '%s': %s", mount_->source,
+        return atl_fail(err, ATL_E_IO, NULL, "%s: cannot mount '%s': %s", mount_->slot, mount_->source,
                         strerror(errno));
     return ATL_OK;
 }
@@ -203,6 +203,13 @@ static enum atl_code mount_volume(const Atoll__Lxc__V1__Mount *mount_, const cha
     return ATL_OK;
 }
 
+/* An earlier start may have left the other kind. */
+static bool create_stage(const char *path, bool is_file)
+{
+    (void)(is_file ? rmdir(path) : unlink(path));
+    return (is_file ? mknod(path, S_IFREG | 0644, 0) : mkdir(path, 0755)) == 0 || errno == EEXIST;
+}
+
 enum atl_code compute_ct_mount_volumes(const char *folder, Atoll__Lxc__V1__Mount *const *mounts, size_t count,
                                        const Atoll__Lxc__V1__IdMap *map, struct atl_error *err)
 {
@@ -211,7 +218,7 @@ enum atl_code compute_ct_mount_volumes(const char *folder, Atoll__Lxc__V1__Mount
         int length = snprintf(target, sizeof target, "%s/%s", folder, mounts[i]->slot);
         if (length < 0 || (size_t)length >= sizeof target)
             return atl_fail(err, ATL_E_LIMIT, NULL, "the path '%s' is too long", folder);
-        if (mkdir(target, 0755) != 0 && errno != EEXIST)
+        if (!create_stage(target, compute_ct_mount_is_file(mounts[i])))
             return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", target, strerror(errno));
         ATL_TRY(mount_volume(mounts[i], target, map, err));
         if (mounts[i]->inherit != NULL)

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/fsuid.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -120,20 +119,6 @@ static enum atl_code change_interface(const Atoll__Lxc__V1__HotplugSpec *spec, s
 
 /* --- mount points --- */
 
-/* Opens the folder and creates what is missing. It follows no link, because the guest controls the path. */
-static int create_folder(const char *path)
-{
-    ATL_FREE_AT_EXIT char *names = atl_strdup(path + 1);
-    ATL_CLOSE_AT_EXIT int folder = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    for (char *rest = names; folder >= 0 && rest != NULL;) {
-        const char *name = strsep(&rest, "/");
-        ATL_CLOSE_AT_EXIT int parent = folder;
-        (void)mkdirat(parent, name, 0755); /* openat() reports a failure */
-        folder = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    }
-    return ATL_STEAL_FD(folder);
-}
-
 /*
  * Returns a copy of the mount whose flags an unprivileged container cannot clear, as after a start; or -1.
  * The kernel locks them when a mount passes into another user namespace. A child that shares our descriptors
@@ -163,6 +148,7 @@ static enum atl_code add_mount(const Atoll__Lxc__V1__HotplugSpec *spec, int gues
     ATL_FREE_AT_EXIT char *staged = atl_format("%s/%s", spec->folder, spec->mount->slot);
     (void)umount2(staged, MNT_DETACH); /* left by an attempt that failed */
     ATL_TRY(compute_ct_mount_volumes(spec->folder, &spec->mount, 1, spec->map, err));
+    const bool is_file = compute_ct_mount_is_file(spec->mount); /* the container does not see the source */
     ATL_CLOSE_AT_EXIT int own_mounts = open_namespace(getpid(), "mnt");
     ATL_CLOSE_AT_EXIT int tree = spec->map != NULL && (spec->mount->ro || spec->mount->options != NULL)
                                      ? copy_locked(staged)
@@ -170,14 +156,13 @@ static enum atl_code add_mount(const Atoll__Lxc__V1__HotplugSpec *spec, int gues
     enum atl_code code = tree >= 0
                              ? enter_namespace(guest_mounts, err)
                              : atl_fail(err, ATL_E_IO, NULL, "cannot copy the mount: %s", strerror(errno));
-    (void)setfsgid(spec->map != NULL ? spec->map->first : 0); /* they return the former ids */
-    (void)setfsuid(spec->map != NULL ? spec->map->first : 0);
-    ATL_CLOSE_AT_EXIT int target = code == ATL_OK ? create_folder(spec->target) : -1;
-    (void)setfsuid(0);
-    (void)setfsgid(0);
-    if (code == ATL_OK && (target < 0 || move_mount(tree, "", target, "",
-                                                    MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) != 0))
-        code = atl_fail(err, ATL_E_IO, NULL, "cannot mount on '%s': %s", spec->target, strerror(errno));
+    ATL_CLOSE_AT_EXIT int target = -1;
+    if (code == ATL_OK)
+        code = compute_ct_open_target(spec->mount, is_file, spec->map, &target, err);
+    if (code == ATL_OK &&
+        move_mount(tree, "", target, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) != 0)
+        code =
+            atl_fail(err, ATL_E_IO, NULL, "cannot mount on '%s': %s", spec->mount->target, strerror(errno));
     if (code != ATL_OK && setns(own_mounts, 0) == 0)
         (void)umount2(staged, MNT_DETACH); /* frees the loop device */
     return code;
@@ -201,7 +186,12 @@ static enum atl_code set_hostname(const Atoll__Lxc__V1__HotplugSpec *spec, struc
 
 static enum atl_code write_files(void *user, struct atl_error *err)
 {
-    return compute_ct_setup_apply(user, err);
+    Atoll__Lxc__V1__Setup *setup = user;
+    if (setup->follows_lease) { /* the resolver keeps the name servers of the lease */
+        setup->n_nameserver = 0;
+        setup->searchdomain = NULL;
+    }
+    return compute_ct_setup_apply(setup, err);
 }
 
 enum atl_code compute_ct_hotplug(const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)

@@ -50,6 +50,7 @@ static enum atl_code prepare_root(const Atoll__Lxc__V1__StartSpec *spec, struct 
         ATL_TRY(compute_ct_check_bind(spec->bind[i], err));
     ATL_TRY(compute_ct_mounts_isolate(err));
     ATL_TRY(compute_ct_mount_volumes(spec->folder, spec->mount, spec->n_mount, spec->map, err));
+    ATL_TRY(compute_ct_create_targets(spec->folder, spec->mount, spec->n_mount, spec->map, err));
     if (spec->setup == NULL)
         return ATL_OK;
     ATL_FREE_AT_EXIT char *root = atl_format("%s/rootfs", spec->folder);

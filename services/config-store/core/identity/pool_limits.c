@@ -67,7 +67,7 @@ Atoll__Pool__V1__PoolLimits *config_pool_limits(const struct atl_objects *limits
     for (size_t i = 0; found != NULL && i < CONFIG_RESOURCES; i++)
         if (limit_of(found, i) > 0)
             return found;
-    return NULL;
+    return found != NULL && found->ports != NULL ? found : NULL;
 }
 
 void config_pool_limits_change(struct atl_objects *limits, const char *pool,
@@ -90,6 +90,8 @@ void config_pool_limits_change(struct atl_objects *limits, const char *pool,
     for (size_t i = 0; i < CONFIG_RESOURCES; i++)
         if (limit_of(after, i) == 0)
             (void)atl_message_clear(table, &after->base, resources[i].setting);
+    if (after->ports != NULL && after->ports[strspn(after->ports, "0,; ")] == '\0')
+        after->ports = NULL;
     if (config_pool_limits(limits, pool) == NULL)
         atl_objects_remove(limits, added);
 }

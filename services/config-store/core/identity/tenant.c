@@ -98,6 +98,7 @@ enum atl_code config_tenant_plan(struct config_tenant *tenant, struct atl_error 
     const char *pool = atl_arena_format(tenant->arena, "/pool/%s", tenant->request->poolid);
     ATL_TRY(plan_rule(tenant, pool, "PVEVMAdmin", err));
     ATL_TRY(plan_rule(tenant, pool, "PVEPoolUser", err));
+    (void)plan_rule(tenant, pool, "PVEVMExec", NULL); /* only if the caller may grant it */
     ATL_TRY(plan_storages(tenant, err));
     return plan_network(tenant, err);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/access/acl.h"
 #include "pure/base/text.h"
 
 #define HEADER "# made by atoll-sdn-agent for vnet "
@@ -68,13 +69,25 @@ const char *sdn_dnsmasq_conf(const struct sdn_dnsmasq *dnsmasq, struct atl_arena
                             dnsmasq->link->mtu, ranges.data);
 }
 
-static void write_host(const struct sdn_reservation *own, struct atl_buf *ethers, struct atl_buf *names)
+static void write_aliases(const struct sdn_reservation *own, const struct atl_map *aliases,
+                          struct atl_buf *names)
+{
+    char id[16];
+    (void)snprintf(id, sizeof id, "%" PRIu32, own->vmid);
+    const struct atl_list *list = atl_map_get(aliases, id);
+    for (size_t i = 0; list != NULL && i < list->count; i++)
+        atl_buf_printf(names, "%s %s\n", own->address.text, list->items[i]);
+}
+
+static void write_host(const struct sdn_reservation *own, const struct atl_map *aliases,
+                       struct atl_buf *ethers, struct atl_buf *names)
 {
     if (own->mac[0] != '\0')
         atl_buf_printf(ethers, own->address.family == ATL_IPV4 ? "%s,%s\n" : "%s,[%s]\n", own->mac,
                        own->address.text);
     if (own->hostname[0] != '\0')
         atl_buf_printf(names, "%s %s %s\n", own->address.text, own->name, own->hostname);
+    write_aliases(own, aliases, names);
 }
 
 struct sdn_dnsmasq_hosts sdn_dnsmasq_hosts(const struct sdn_dnsmasq *dnsmasq, struct atl_arena *arena)
@@ -89,7 +102,7 @@ struct sdn_dnsmasq_hosts sdn_dnsmasq_hosts(const struct sdn_dnsmasq *dnsmasq, st
             sdn_reservations_within(dnsmasq->reservations, subnet.zone->id, &subnet.network);
         for (size_t i = 0; i < range.count; i++)
             if (sdn_reservation_is_usable(&range.items[i]) && strcmp(range.items[i].vnet, subnet.vnet) == 0)
-                write_host(&range.items[i], &ethers, &names);
+                write_host(&range.items[i], &dnsmasq->aliases, &ethers, &names);
     }
     return (struct sdn_dnsmasq_hosts){.ethers = atl_arena_strdup(arena, ethers.data),
                                       .names = atl_arena_strdup(arena, names.data)};

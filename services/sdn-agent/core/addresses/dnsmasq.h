@@ -4,9 +4,11 @@
 
 #include "core/addresses/subnet.h"
 #include "core/plan.h"
+#include "pure/base/map.h"
 
 struct sdn_dnsmasq {
     const struct sdn_config *config;
+    struct atl_map aliases; /* a struct atl_list for the id of each guest that has some */
     const struct sdn_reservations *reservations;
     const struct sdn_dhcp_paths *paths;
     const struct sdn_link *link; /* the bridge of the vnet */

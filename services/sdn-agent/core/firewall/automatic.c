@@ -97,7 +97,8 @@ static bool add_assigned(struct sdn_fw_input *input, const char *id, struct sdn_
 
 void sdn_fw_set_add_assigned(struct sdn_fw_input *input, const struct sdn_port *port, struct sdn_fw_set *set)
 {
-    if (sdn_config_vnet(input->zones, port->bridge) == NULL)
+    if (sdn_config_vnet(input->zones, port->bridge) == NULL &&
+        !sdn_list_has(input->served_links, port->bridge))
         return;
     (void)members_of(input);
     sdn_fw_set_add_list(set, input->read_assigned(input->user, port, set->arena), true);

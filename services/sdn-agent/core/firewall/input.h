@@ -63,7 +63,7 @@ struct sdn_fw_input {
     const struct sdn_fw_peer *(*read_peers)(void *user, const char *node, struct atl_arena *arena);
     /* Called at most once, when a set follows guests. */
     struct sdn_fw_members (*read_members)(void *user, struct atl_arena *arena);
-    /* Lists the addresses that the IPAM has given to a port, or returns NULL. */
+    /* Lists the addresses that the IPAM or a lease has given to a port, or returns NULL. */
     const char *(*read_assigned)(void *user, const struct sdn_port *port, struct atl_arena *arena);
     void *user;
     struct atl_arena *arena;

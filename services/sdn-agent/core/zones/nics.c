@@ -44,6 +44,16 @@ uint32_t sdn_guest_path_vmid(const char *path)
     return find_kind(path) != NULL ? (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10) : 0;
 }
 
+const char *sdn_guest_setting(const char *text, const char *key, struct atl_arena *arena)
+{
+    for (const char *line = text; *line != '\0' && *line != '['; line = atl_text_next_line(line)) {
+        const char *value = atl_text_after(atl_text_after(line, key) ?: "", ": ");
+        if (value != NULL)
+            return atl_arena_strndup(arena, value, strcspn(value, "\n"));
+    }
+    return NULL;
+}
+
 /* Reads the number of a line such as "net0: ...". Returns the value, or NULL for another key. */
 static const char *read_slot(const char *line, const char *key, uint32_t *ret_index)
 {

@@ -28,6 +28,9 @@ struct sdn_guest_nics {
     size_t capacity;
 };
 
+/* Returns the present value of a setting of the guest, or NULL. `text` comes from atl_file_plain(). */
+const char *sdn_guest_setting(const char *text, const char *key, struct atl_arena *arena);
+
 /* Returns the id of the guest whose file has this path, or 0. */
 uint32_t sdn_guest_path_vmid(const char *path);
 

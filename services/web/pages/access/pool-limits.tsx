@@ -1,4 +1,5 @@
 // The limits of a pool, and how much of each its guests use.
+import type { ComponentChildren } from 'preact';
 import { request } from '../../app/api';
 import { lacks } from '../../app/rights';
 import { query } from '../../app/router';
@@ -11,6 +12,8 @@ import { Button } from '../../ui/button';
 import { Card, Facts, Loaded, Meter } from '../../ui/parts';
 import { formatBytes, formatNumber } from '../../words/format';
 import { limitInputs, t } from '../../texts/pool-limits';
+
+type Fact = [string, ComponentChildren];
 
 const FORMATS = {
     guests: formatNumber,
@@ -39,7 +42,7 @@ export function PoolLimits({ poolid }: { poolid: string }) {
             title={t('change')}
             method="PUT /pools"
             fixed={{ poolid }}
-            only={LIMITS}
+            only={[...LIMITS, 'ports']}
             current={toValues(pool.data)}
             effective={Object.fromEntries(LIMITS.map((name) => [name, t('none')]))}
             {...limitInputs()}
@@ -58,10 +61,13 @@ export function PoolLimits({ poolid }: { poolid: string }) {
                     <Loaded from={pool}>
                         {(data) => (
                             <Facts
-                                facts={Object.entries(FORMATS).map(([name, format]) => [
-                                    t.known(name),
-                                    <Use pool={data} name={name} format={format} />,
-                                ])}
+                                facts={[
+                                    ...Object.entries(FORMATS).map(([name, format]): Fact => [
+                                        t.known(name),
+                                        <Use pool={data} name={name} format={format} />,
+                                    ]),
+                                    [t('ports'), toValues(data).ports],
+                                ]}
                             />
                         )}
                     </Loaded>

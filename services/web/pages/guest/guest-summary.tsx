@@ -26,6 +26,7 @@ import { t as ha } from '../../texts/ha';
 import { t as hardware } from '../../texts/hardware';
 import { configForm, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
 import { describeDevice, describeProcessor, partsIn, titleOf } from './guest-describe';
+import { GuestPorts } from './guest-ports';
 import type { GuestProps } from './guest-tabs';
 import { GuestTaskList } from './guest-tasks';
 
@@ -167,6 +168,7 @@ export default function GuestSummary({ guest }: GuestProps) {
                         <Status guest={guest} values={config.values} />
                         <Devices guest={guest} config={config} />
                         <Notes guest={guest} values={config.values} />
+                        <GuestPorts guest={guest} values={config.values} />
                         <Card title={t('recentTasks')}>
                             <GuestTaskList guest={guest} limit={5} />
                         </Card>
