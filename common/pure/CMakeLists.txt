@@ -6,7 +6,8 @@ atl_core(atl_pure
   base/nul_list.c base/number.c base/reason.c base/revision.c base/throttle.c base/upid.c
   formats/calendar.c formats/format.c formats/format_net.c formats/ip.c formats/json_read.c formats/json_strict.c formats/letters.c
   formats/lines.c formats/lines_decode.c formats/pattern.c formats/resolver.c formats/ssh_keys.c formats/stored_format.c
-  formats/exec_frame.c formats/pattern_words.c formats/publish.c formats/url.c formats/utf8.c formats/warnings.c formats/xml.c
+  formats/exec_frame.c formats/pattern_words.c formats/publish.c formats/socket_table.c formats/url.c formats/utf8.c
+  formats/warnings.c formats/xml.c
   codec/audit.c codec/codec_encode.c codec/codec_fields.c codec/codec_guest.c codec/codec_json.c codec/codec_lenient.c
   codec/codec_message.c codec/codec_params.c codec/codec_parse.c codec/codec_property.c codec/codec_rows.c
   codec/codec_sections.c codec/codec_setting.c codec/codec_text.c codec/codec_validate.c codec/contract.c

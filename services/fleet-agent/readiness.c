@@ -6,6 +6,7 @@
 #include "atoll/lxc/v1/sockets.msg.h"
 #include "atoll/qemu/v1/guest.msg.h"
 #include "pure/base/text.h"
+#include "pure/formats/socket_table.h"
 #include "task/wait.h"
 
 constexpr atl_ns COMMAND_LIMIT = 30 * ATL_SECOND;
@@ -67,7 +68,7 @@ static enum atl_code check_port(const struct fleet_job *job, struct atl_error *e
         ATL_TRY(read_vm_file(job, "/proc/net/tcp", &tables[0], err));
         (void)read_vm_file(job, "/proc/net/tcp6", &tables[1], NULL); /* IPv6 may be off */
     }
-    return fleet_is_listening(tables[0], port) || fleet_is_listening(tables[1], port)
+    return atl_sockets_listen(tables[0], port) || atl_sockets_listen(tables[1], port)
                ? ATL_OK
                : atl_fail(err, ATL_E_STATE, NULL, "it does not listen on port %" PRIu32, port);
 }

@@ -171,8 +171,6 @@ uint32_t fleet_ready_limit_s(const Atoll__Fleet__V1__Policy *policy);
 enum fleet_verdict fleet_judge_health(struct fleet_watch *watch, const Atoll__Fleet__V1__Policy *policy,
                                       const Atoll__Fleet__V1__Record *record, enum fleet_health health,
                                       int64_t now);
-/* tables: as /proc/net/tcp and tcp6, from a guest. A socket on the loopback address does not count. */
-bool fleet_is_listening(const char *tables, uint32_t port);
 
 /* --- formers.c: the backups of deleted members --- */
 

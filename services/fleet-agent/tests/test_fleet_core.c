@@ -1,5 +1,6 @@
 /* The schedule, the placement, the readiness and the backups of members. */
 #include "atl_test.h"
+#include "pure/formats/socket_table.h"
 
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
@@ -176,7 +177,7 @@ static void only_a_socket_that_listens_for_others_counts(void **)
         "  sl  local_address rem_address   st\n   0: 00000000:0050 00000000:0000 0A 00\n"
         "   1: 0100007F:0051 00000000:0000 0A 00\n   2: 0500000A:0052 0600000A:0053 01 00\n\n:";
     for (uint32_t port = 80; port <= 83; port++)
-        assert_int_equal(fleet_is_listening(tables, port), port == 80);
+        assert_int_equal(atl_sockets_listen(tables, port), port == 80);
 }
 
 static void backups_expire_only_for_a_deleted_throwaway(void **)
