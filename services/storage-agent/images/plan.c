@@ -56,6 +56,8 @@ enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
     job->fetch->username = request->username;
     job->fetch->password = request->password;
     pb_image_download_job_set_origin(job, STORAGE_ORIGIN_REGISTRY);
+    if (request->filename == NULL) /* the tag may have moved since an earlier pull */
+        pb_image_download_job_set_if_exists(job, "renew");
     pb_image_fetch_set_verb(job->fetch, "pull");
     pb_image_fetch_set_arch(job->fetch, arch);
     pb_image_fetch_set_skips_certificates(job->fetch,

@@ -5,6 +5,9 @@
 #include "atoll/image/v1/download.msg.h"
 #include "atoll/image/v1/work.msg.h"
 #include "images/download.h"
+#include "pure/base/text.h"
+
+constexpr atl_ns DIGEST_LIMIT = 45 * ATL_SECOND;
 
 struct resolve_op {
     const Atoll__Image__V1__ResolveRequest *in;
@@ -115,10 +118,45 @@ static void resolve_name(struct storage_job *job)
     op->out->user = offer.source != NULL ? offer.source->settings->user : NULL;
 }
 
+static enum atl_code ask_for_digest(struct storage_job *job, const Atoll__Image__V1__DownloadJob *download)
+{
+    const struct resolve_op *op = job->extra;
+    Atoll__Image__V1__Fetch fetch = *download->fetch;
+    Atoll__Image__V1__FetchEvent *result = NULL;
+    pb_image_fetch_set_verb(&fetch, "digest");
+    fetch.policy = op->view->policy;
+    ATL_TRY(storage_fetcher_run(&(const struct storage_fetcher){.job = &fetch, .timeout = DIGEST_LIMIT},
+                                &job->arena, &result, &job->err));
+    op->out->digest = result->digest;
+    return ATL_OK;
+}
+
+/* Returns the file of an earlier pull, or NULL. name: ":vztmpl/FILE". */
+static const char *find_pulled(const struct resolve_op *op, const char *name, const char *origin)
+{
+    const struct storage_catalogue *catalogue = &op->view->catalogue;
+    for (size_t i = 0; i < catalogue->stock_count; i++)
+        if (strcmp(catalogue->stock[i].volid + strcspn(catalogue->stock[i].volid, ":"), name) == 0 &&
+            storage_origin_fits(catalogue->stock[i].origin, origin))
+            return catalogue->stock[i].volid;
+    return NULL;
+}
+
+/* A newer image replaces the earlier file, if the user may write there. */
+static const char *choose_pull_storage(struct storage_job *job, const char *pulled)
+{
+    const struct resolve_op *op = job->extra;
+    for (size_t i = 0; pulled != NULL && op->in->image_storage == NULL && i < job->config.count; i++) {
+        const char *rest = atl_text_after(pulled, job->config.storages[i].id);
+        if (rest != NULL && *rest == ':' && op->may_download[i])
+            return job->config.storages[i].id;
+    }
+    return choose_download_storage(job, STORAGE_VZTMPL);
+}
+
 static void resolve_reference(struct storage_job *job)
 {
     const struct resolve_op *op = job->extra;
-    const struct storage_catalogue *catalogue = &op->view->catalogue;
     auto pull = pb_image_oci_pull_request();
     Atoll__Image__V1__DownloadJob *download = NULL;
     pull.reference = op->in->image;
@@ -127,23 +165,24 @@ static void resolve_reference(struct storage_job *job)
     if (job->code != ATL_OK)
         return;
     const char *name = download->volid; /* ":vztmpl/FILE" */
-    for (size_t i = 0; i < catalogue->stock_count; i++) {
-        if (strcmp(catalogue->stock[i].volid + strcspn(catalogue->stock[i].volid, ":"), name) == 0 &&
-            storage_origin_fits(catalogue->stock[i].origin, download->origin)) {
-            set_volume(job, catalogue->stock[i].volid, STORAGE_VZTMPL);
-            return;
-        }
+    const char *pulled = op->in->only_digest ? NULL : find_pulled(op, name, download->origin);
+    if (pulled != NULL && !(op->in->asks_registry && op->may_reach_network)) {
+        set_volume(job, pulled, STORAGE_VZTMPL);
+        return;
     }
     if (!op->may_reach_network) {
         job->code = atl_fail(&job->err, ATL_E_DENIED, NULL,
                              "Permission check failed (/nodes/%s, Sys.AccessNetwork)", job->agent->node);
         return;
     }
-    const char *storage = choose_download_storage(job, STORAGE_VZTMPL);
+    if (op->in->asks_registry)
+        job->code = ask_for_digest(job, download);
+    const char *storage =
+        job->code == ATL_OK && !op->in->only_digest ? choose_pull_storage(job, pulled) : NULL;
     if (storage == NULL)
         return;
     download->volid = atl_arena_format(&job->arena, "%s%s", storage, name);
-    pb_image_download_job_set_if_exists(download, "keep");
+    pb_image_download_job_set_if_exists(download, op->in->asks_registry ? "renew" : "keep");
     op->out->download = download;
     set_volume(job, download->volid, STORAGE_VZTMPL);
 }
@@ -168,7 +207,8 @@ static void resolve_image(struct storage_job *job)
         return;
     }
     storage_view_read_indexes(op->view);
-    storage_view_read_stock(op->view, job);
+    if (!op->in->only_digest)
+        storage_view_read_stock(op->view, job);
     if (is_name)
         resolve_name(job);
     else
@@ -180,11 +220,11 @@ static void resolve(struct storage_job *job)
     const struct resolve_op *op = job->extra;
     const struct wish wish = {op->in->storage, "storage", op->is_container ? STORAGE_ROOTDIR : STORAGE_IMAGES,
                               op->may_allocate, "Datastore.AllocateSpace"};
-    const struct storage_definition *storage = choose_storage(job, &wish);
-    if (storage == NULL)
+    const struct storage_definition *storage = op->in->only_digest ? NULL : choose_storage(job, &wish);
+    if (storage == NULL && !op->in->only_digest)
         return;
-    pb_image_resolved_set_storage(op->out, storage->id);
-    if ((storage_formats_of(storage->type->formats) & (1U << STORAGE_QCOW2)) != 0)
+    pb_image_resolved_set_storage(op->out, storage != NULL ? storage->id : "");
+    if (storage != NULL && (storage_formats_of(storage->type->formats) & (1U << STORAGE_QCOW2)) != 0)
         pb_image_resolved_set_format(op->out, "qcow2");
     job->output = &op->out->base;
     if (op->in->image != NULL)

@@ -104,6 +104,6 @@ char *storage_fetch_hex(struct storage_fetch *fetch, const uint8_t *bytes, size_
 
 typedef enum atl_code storage_fetch_verb_fn(struct storage_fetch *fetch, struct atl_error *err);
 storage_fetch_verb_fn storage_fetch_probe, storage_fetch_file, storage_fetch_index; /* file.c */
-storage_fetch_verb_fn storage_fetch_tags, storage_fetch_pull;                       /* registry.c */
+storage_fetch_verb_fn storage_fetch_tags, storage_fetch_digest, storage_fetch_pull; /* registry.c */
 
 #endif

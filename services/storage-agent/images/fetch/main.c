@@ -71,11 +71,9 @@ static enum atl_code run_job(struct storage_fetch *fetch, struct atl_error *err)
     static const struct {
         const char *name;
         storage_fetch_verb_fn *fn;
-    } verbs[] = {{"probe", storage_fetch_probe},
-                 {"file", storage_fetch_file},
-                 {"index", storage_fetch_index},
-                 {"tags", storage_fetch_tags},
-                 {"pull", storage_fetch_pull}};
+    } verbs[] = {{"probe", storage_fetch_probe},   {"file", storage_fetch_file},
+                 {"index", storage_fetch_index},   {"tags", storage_fetch_tags},
+                 {"digest", storage_fetch_digest}, {"pull", storage_fetch_pull}};
     ATL_BUF_AT_EXIT struct atl_buf input = {0};
     if (atl_fs_read_fd(STDIN_FILENO, JOB_MAX_BYTES, &input))
         fetch->job =

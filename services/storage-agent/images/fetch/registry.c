@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/image/v1/download.msg.h"
+#include "atoll/image/v1/work.msg.h"
 #include "core/images/registry.h"
 #include "core/images/url.h"
 #include "images/fetch/fetch.h"
@@ -333,6 +334,17 @@ static enum atl_code write_archive(struct registry *registry, const struct stora
     ATL_TRY(write_layers(registry, manifest, err));
     if (archive_write_close(registry->out) != ARCHIVE_OK)
         return fail_archive(registry, err);
+    return ATL_OK;
+}
+
+enum atl_code storage_fetch_digest(struct storage_fetch *fetch, struct atl_error *err)
+{
+    struct registry registry;
+    struct storage_manifest manifest = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_TRY(open_registry(fetch, &registry, err));
+    ATL_TRY(read_manifest(&registry, &text, &manifest, err));
+    pb_image_fetch_event_set_digest(&fetch->result, digest_of(fetch, &text));
     return ATL_OK;
 }
 
