@@ -22,6 +22,7 @@
 #include "core/node/host_info.h"
 #include "core/vm/config.h"
 #include "guest/boot.h"
+#include "guest/logs.h"
 #include "guest/reach.h"
 #include "guest/repairs.h"
 #include "host/module.h"
@@ -56,8 +57,8 @@ static const struct compute_module *const all_modules[] = {
     &compute_console_module,      &compute_schedule_module,  &compute_backup_module,
     &compute_vm_backup_module,    &compute_ct_backup_module, &compute_job_assist_module,
     &compute_file_restore_module, &compute_replica_module,   &compute_local_module,
-    &compute_launch_module,       &compute_host_module,      &compute_check_module,
-    &compute_bin_module,
+    &compute_logs_module,         &compute_launch_module,    &compute_host_module,
+    &compute_check_module,        &compute_bin_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 

@@ -41,6 +41,7 @@ static const struct {
     {"ct", &compute_ct_free_operation},
     {"ct", &compute_ct_resize_operation},
     {"ct", &compute_ct_give_operation},
+    {"ct", &compute_ct_update_operation},
     {"ct", &compute_ct_backup_operation},
     {"ct", &compute_ct_live_restore_operation},
 };

@@ -26,7 +26,7 @@ char *atl_nul_list_to_text(const char *bytes, size_t length, struct atl_arena *a
 
 size_t atl_nul_list_entry_length(const char *text)
 {
-    static const char word[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_";
+    static const char word[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-";
     for (const char *at = strstr(text, "\\0"); at != NULL; at = strstr(at + 1, "\\0")) {
         size_t name = strspn(at + 2, word);
         if (name > 0 && at[2 + name] == '=')

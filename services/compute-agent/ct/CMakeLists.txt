@@ -2,7 +2,7 @@
 target_sources(atoll-compute-agent PRIVATE creations.c ct.c permissions.c rpc_actions.c rpc_clone.c rpc_create.c rpc_snapshot.c
   rpc_sockets.c rpc_start.c rpc_status.c rpc_update.c rpc_volumes.c task.c task_check.c task_clone.c task_create.c
   task_hotplug.c task_journal.c task_operation.c task_power.c task_remove.c task_resize.c task_snapshot.c task_volumes.c
-  file_calls.c spare_key.c)
+  ends.c file_calls.c rpc_application.c spare_key.c task_update.c)
 
 pkg_check_modules(LXC REQUIRED IMPORTED_TARGET lxc)
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
@@ -19,7 +19,7 @@ foreach(helper lxc-start lxc-plug lxc-await lxc-setup lxc-unpack lxc-files lxc-e
   install(TARGETS atoll-${helper} RUNTIME DESTINATION libexec/atoll)
 endforeach()
 target_sources(atoll-lxc-start PRIVATE ../drivers/lxc.c ../drivers/lxc_cgroup.c ../drivers/lxc_lock.c
-               ../drivers/lxc_mounts.c ../drivers/lxc_quiesce.c)
+               ../drivers/guest_log.c ../drivers/lxc_end.c ../drivers/lxc_mounts.c ../drivers/lxc_quiesce.c)
 target_link_libraries(atoll-lxc-start PRIVATE PkgConfig::LXC)
 # The start worker does not use the bus. The linker drops that code but would still require ZeroMQ,
 # which dominates the load time. Release builds therefore link the archives without their dependencies.

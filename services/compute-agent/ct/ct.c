@@ -19,6 +19,7 @@
 #include "ct/task.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "io/scheduler.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
 #include "pure/base/array.h"
@@ -88,8 +89,8 @@ static void publish_state(const struct compute_ct_module *module, uint32_t vmid)
 /* These tasks run the hook script themselves, or leave it out on purpose. */
 static bool stops_container(const char *type)
 {
-    static const char *const types[] = {"vzstop",    "vzshutdown", "vzreboot",  "vzdestroy",
-                                        "vzmigrate", "vzremote",   "vzrollback"};
+    static const char *const types[] = {"vzstop",    "vzshutdown", "vzreboot",   "vzdestroy",
+                                        "vzmigrate", "vzremote",   "vzrollback", "vzupdate"};
     return ATL_TEXTS_HAVE(types, ATL_COUNT(types), type);
 }
 
@@ -148,8 +149,10 @@ static void mark_stopped(struct compute_ct_guest *guest)
     log_guest("guest-stopped", vmid, "stopped");
     if (module->compute->tasks != NULL && !stopped_by_task)
         follow_up_stop(module, vmid, compute_ct_wants_start(&module->host, vmid));
-    if (module->compute->tasks != NULL)
+    if (module->compute->tasks != NULL) {
         release_volumes(module, vmid);
+        compute_ct_watch_end(module, vmid);
+    }
     publish_state(module, vmid);
     compute_push_soon(module->compute->push);
 }
@@ -481,12 +484,15 @@ static const ProtobufCMessage *build_cleanup_spec(const struct compute_leftover 
 
 static void sweep_file(const char *path, const struct atl_file *, void *user)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_ct_module *module = user;
     uint32_t vmid = compute_guest_vmid_from_path(path);
     if (vmid == 0)
         return;
     if (compute_ct_find_guest(module, vmid) == NULL && compute_ct_wants_start(&module->host, vmid))
         follow_up_stop(module, vmid, true);
+    if (compute_ct_read_end(compute_ct_folder(&module->host, vmid, &arena), &(struct compute_ct_end){0}))
+        compute_ct_watch_end(module, vmid);
 }
 
 /* Follows up the stops that happened while the agent was down, once the tree cache and the spool are ready.
@@ -532,6 +538,8 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
         return;
     const uint32_t reserved = compute_ct_reserved_id(module->compute, info);
     note_task_end(module, info, reserved ?: vmid);
+    if (module->has_followed_up && compute_ct_find_guest(module, vmid) == NULL)
+        compute_ct_watch_end(module, vmid);
     compute_ct_refill_spare_key(module);
     if (reserved != 0)
         release_volumes(module, reserved);
@@ -586,6 +594,7 @@ static void serve_methods(struct compute_ct_module *module)
 {
     ATL_SERVE(module->compute->bus, lxc_v1_Lxc, module);
     compute_ct_serve_sockets(module);
+    compute_ct_serve_applications(module);
 }
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
@@ -627,6 +636,8 @@ static void module_close(void *self)
     compute_ct_file_calls_close(module);
     atl_process_free(module->key_generator);
     compute_ct_free_start_ops(module);
+    compute_ct_free_ends(module);
+    atl_scheduler_free(&module->updates);
     compute_ct_volumes_close(module);
     for (size_t i = 0; i < module->guest_count; i++)
         free_guest(module->guests[i]);

@@ -48,6 +48,9 @@ struct compute_ct_module {
     struct compute_ct_start_op *start_ops; /* starts in preparation that have no request */
     struct compute_ct_wait *waits;         /* requests that wait for the end of their task */
     struct atl_pool *file_pool;            /* see file_calls.h */
+    struct compute_ct_ended *ended;        /* see ends.c */
+    struct atl_scheduler *updates;
+    int64_t updates_checked; /* the time up to which the scheduled updates have begun */
     char start_program[320];
     struct atl_process *key_generator; /* NULL: none runs */
     bool has_followed_up;              /* on the containers that stopped while the agent was down */
@@ -197,6 +200,21 @@ struct compute_ct_host_info compute_ct_read_host_info(const struct compute_ct_mo
 
 /* Returns the MAC prefix of datacenter.cfg; NULL: the default. */
 const char *compute_ct_mac_prefix(const struct compute_ct_module *module, struct atl_arena *arena);
+
+void compute_ct_serve_applications(struct compute_ct_module *module);
+
+/* --- containers that have ended by themselves (ends.c) --- */
+
+/* Looks at the container soon. */
+void compute_ct_watch_end(struct compute_ct_module *module, uint32_t vmid);
+void compute_ct_free_ends(struct compute_ct_module *module);
+bool compute_ct_awaits_restart(struct compute_ct_module *module, uint32_t vmid);
+/* Returns the seconds for which a start must watch a container under high availability that has died early.
+ */
+uint32_t compute_ct_choose_probation(const struct compute_ct_module *module, uint32_t vmid);
+/* Adds the image, the health, the exit code and the restarts. */
+void compute_ct_add_process_status(struct compute_ct_module *module, const struct compute_ct_doc *doc,
+                                   Atoll__Lxc__V1__GetStatusReply *reply);
 
 /* spare_key.c. Does nothing unless a container has asked for a key. */
 void compute_ct_refill_spare_key(struct compute_ct_module *module);

@@ -37,6 +37,10 @@ void compute_ct_journal_undo(struct compute_ct_task *worker);
 Atoll__Guest__V1__Journal *compute_ct_new_copy_journal(struct compute_ct_task *worker, char *const *others,
                                                        size_t count);
 
+/* Frees the volumes with the container's id that neither the file nor the journal's `keep` names. */
+enum atl_code compute_ct_free_unnamed(struct compute_ct_task *worker,
+                                      const Atoll__Guest__V1__Journal *journal, struct atl_error *err);
+
 struct compute_ct_op {
     struct compute_op op; /* must be the first member */
     bool thaws;           /* false if the user had frozen the container before */
@@ -53,7 +57,8 @@ extern const struct compute_volume_hooks compute_ct_volume_hooks;
 extern const struct compute_operation
     compute_ct_copy_operation; /* frees the volumes that the file does not name */
 extern const struct compute_operation compute_ct_free_operation; /* frees the source of a move */
-extern const struct compute_operation compute_ct_resize_operation, compute_ct_give_operation;
+extern const struct compute_operation compute_ct_resize_operation, compute_ct_give_operation,
+    compute_ct_update_operation;
 
 enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *err);
 enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, struct atl_error *err);

@@ -102,7 +102,8 @@ static bool reject_if_redundant(struct compute_ct_module *module, struct atl_req
     if (runs != start || atl_request_principal(request)->user == NULL ||
         atl_task_known(module->compute->tasks, atl_request_id(request)))
         return false;
-    if (compute_guest_has_active_task(module->compute, vmid))
+    if (compute_guest_has_active_task(module->compute, vmid) ||
+        (!start && compute_ct_awaits_restart(module, vmid)))
         return false;
     struct atl_error error = {0};
     (void)atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " %s running", vmid, runs ? "already" : "not");
@@ -119,13 +120,28 @@ static bool forward_to_ha(const struct compute_ct_module *module, struct atl_req
         &(const struct compute_ha_request){.kind = &compute_ct_kind, .vmid = vmid, .verb = verb});
 }
 
+/* An update stops and starts the container by itself. Returns true if a task waits for that. */
+static bool awaits_update(struct compute_ct_module *module, struct atl_request *request, uint32_t vmid)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const struct compute_guest_info *info = compute_guest_info_find(module->infos, vmid);
+    struct atl_task_info update;
+    if (info == NULL || strcmp(atl_request_principal(request)->service, "ha-lrm") != 0 ||
+        !compute_task_newest(module->compute, "vzupdate", vmid, &update) || update.state == ATL_TASK_STOPPED)
+        return false;
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, vmid, arena);
+    pb_lxc_task_spec_set_awaits_update(spec, true);
+    compute_ct_start_task(module, request, "vzstart", spec);
+    return true;
+}
+
 void compute_ct_rpc_start(struct compute_ct_module *module, struct atl_request *request,
                           const Atoll__Lxc__V1__StartRequest *in)
 {
     struct compute_ct_doc doc;
     bool skiplock = in->has_skiplock && in->skiplock;
     compute_warn_about_file(module->compute, request, in->vmid, NULL);
-    if (forward_to_ha(module, request, in->vmid, "start") ||
+    if (forward_to_ha(module, request, in->vmid, "start") || awaits_update(module, request, in->vmid) ||
         !require_unlocked(module, request, in->vmid, skiplock, &doc) ||
         reject_if_redundant(module, request, in->vmid, true))
         return;
@@ -196,7 +212,8 @@ void compute_ct_rpc_shutdown(struct compute_ct_module *module, struct atl_reques
                                               .has_timeout = in->has_timeout,
                                               .timeout_s = in->timeout,
                                               .spare = in->has_forcestop && !in->forcestop};
-    if (compute_ha_forward(module->compute, request, &params) || !require_running(module, request, in->vmid))
+    if (compute_ha_forward(module->compute, request, &params) ||
+        (!compute_ct_awaits_restart(module, in->vmid) && !require_running(module, request, in->vmid)))
         return;
     if (atl_request_is_preview(request)) {
         compute_preview_reply_stop(module->compute, request, &compute_ct_kind, in->vmid);

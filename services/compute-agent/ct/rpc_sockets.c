@@ -1,6 +1,4 @@
 /* The methods that tell a fleet whether a container is ready. */
-#include <stdio.h>
-
 #include "atoll/lxc/v1/sockets.atl.h"
 #include "atoll/lxc/v1/sockets.msg.h"
 #include "bus/handlers.h"
@@ -8,20 +6,7 @@
 #include "io/process.h"
 #include "tool/lxc.h"
 
-constexpr int TABLE_BYTES_MAX = 32768;
 constexpr int DROPPED_OUTPUT_BYTES = 256;
-
-/* A kernel without IPv6 lacks the second table. */
-static const char *read_socket_table(int pid, const char *name, struct atl_arena *arena)
-{
-    char *text = atl_arena_array(arena, char, TABLE_BYTES_MAX + 1);
-    FILE *file = fopen(atl_arena_format(arena, "/proc/%d/net/%s", pid, name), "re");
-    if (file == NULL)
-        return "";
-    text[fread(text, 1, TABLE_BYTES_MAX, file)] = '\0';
-    (void)fclose(file);
-    return text;
-}
 
 static enum atl_code read_sockets(struct compute_ct_module *module, struct atl_request *request,
                                   const Atoll__Lxc__V1__SocketsRequest *in, struct atl_error *err)
@@ -31,8 +16,7 @@ static enum atl_code read_sockets(struct compute_ct_module *module, struct atl_r
     if (guest == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "container %" PRIu32 " does not run", in->vmid);
     auto reply = pb_lxc_socket_tables();
-    reply.text = atl_arena_format(arena, "%s\n%s", read_socket_table(guest->run.init, "tcp", arena),
-                                  read_socket_table(guest->run.init, "tcp6", arena));
+    reply.text = compute_ct_read_sockets(&guest->run, arena);
     return atl_request_reply(request, &reply.base);
 }
 

@@ -17,6 +17,7 @@
 #include "core/guest/restore.h"
 #include "ct/ct.h"
 #include "guest/boot.h"
+#include "guest/logs.h"
 #include "io/log.h"
 #include "pure/storage/replica_record.h"
 #include "tree/txn.h"
@@ -215,6 +216,9 @@ static void prepare_start(struct compute_ct_start_op *start_op)
         start_op->spec.seccomp.len = strlen(plan.seccomp);
         start_op->spec.seccomp.data = atl_arena_copy(arena, plan.seccomp, start_op->spec.seccomp.len);
         compute_ct_start_fill(&module->host, start_op->spec.vmid, arena, start);
+        start->log_folder =
+            compute_guest_log_folder(module->compute, &compute_ct_kind, start_op->spec.vmid, arena);
+        pb_lxc_start_spec_set_probation_s(start, compute_ct_choose_probation(module, start_op->spec.vmid));
         start->setup = compute_ct_setup_build(config, start_op->spec.vmid,
                                               compute_read_optional_file("/etc/resolv.conf", arena), arena);
         if (plan.mounts[0].ro || compute_ct_setup_is_empty(start->setup, arena))

@@ -99,6 +99,7 @@ void compute_ct_rpc_get_status(struct compute_ct_module *module, struct atl_requ
     reply->ha =
         atl_arena_strdup(atl_request_arena(request), compute_ha_json(module->compute, &compute_ct_kind,
                                                                      in->vmid, atl_request_arena(request)));
+    compute_ct_add_process_status(module, &doc, reply);
     (void)atl_request_reply(request, &reply->base);
 }
 

@@ -9,9 +9,11 @@
 #include "atoll/bin/v1/record.msg.h"
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "core/bin/text.h"
+#include "core/ct/env.h"
 #include "core/ct/hotplug.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/update.h"
@@ -475,6 +477,27 @@ static void on_hookscript_found(void *user)
         next_volume(update_op);
 }
 
+/* Turns `merge-env` and `delete-env` into a whole `env`. An empty one removes the setting. */
+static enum atl_code complete_env(struct update_op *update_op, struct atl_error *err)
+{
+    static const char *const options[] = {"VM.Config.Options", NULL};
+    struct atl_arena *arena = atl_request_arena(update_op->request);
+    const char *given = update_op->in->config != NULL ? update_op->in->config->env : NULL;
+    if (update_op->in->delete_env == NULL && (!update_op->in->merge_env || given == NULL || given[0] == '\0'))
+        return ATL_OK;
+    ATL_TRY(atl_authorizer_require(
+        update_op->module->compute->authorizer, atl_request_principal(update_op->request),
+        atl_arena_format(arena, "/vms/%" PRIu32, update_op->in->vmid), options, err));
+    Atoll__Lxc__V1__UpdateConfigRequest *in = atl_arena_copy(arena, update_op->in, sizeof *in);
+    const char *env = given == NULL || in->merge_env ? compute_ct_doc_desired(&update_op->doc)->env : NULL;
+    in->config = in->config ?: pb_lxc_config_new(arena);
+    env = compute_ct_env_remove(compute_ct_env_merge(env, given, arena), in->delete_env ?: "", arena);
+    pb_lxc_config_set_env(in->config, env ?: "");
+    in->digest = in->digest ?: atl_arena_strdup(arena, update_op->doc.digest); /* no other variable is lost */
+    update_op->in = in;
+    return ATL_OK;
+}
+
 void compute_ct_rpc_update_config(struct compute_ct_module *module, struct atl_request *request,
                                   const Atoll__Lxc__V1__UpdateConfigRequest *in)
 {
@@ -483,6 +506,8 @@ void compute_ct_rpc_update_config(struct compute_ct_module *module, struct atl_r
     *update_op = (struct update_op){.module = module, .request = request, .in = in};
     struct atl_error *err = &update_op->error;
     enum atl_code code = compute_ct_load_doc(module, update_op->in->vmid, arena, &update_op->doc, err);
+    if (code == ATL_OK)
+        code = complete_env(update_op, err);
     const Atoll__Lxc__V1__Config *set = update_op->in->config;
     if (code == ATL_OK)
         code = compute_ct_check_lock_permission(module, request, update_op->in->lock, err);

@@ -21,8 +21,9 @@ static const struct operation {
     const char *type;
     const char *lock; /* NULL: the container may start afterwards with the settings from before */
 } operations[] = {
-    {"vzsnapshot", NULL},    {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"}, {"vztemplate", "disk"},
-    {"move_volume", "disk"}, {"vzbackup", NULL},      {"vzrestore", "disk"},      {"resize", NULL},
+    {"vzsnapshot", NULL},   {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"},
+    {"vztemplate", "disk"}, {"move_volume", "disk"}, {"vzbackup", NULL},
+    {"vzrestore", "disk"},  {"resize", NULL},        {"vzupdate", NULL},
 };
 
 static const struct operation *find_operation(const char *type)

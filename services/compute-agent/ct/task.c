@@ -15,6 +15,7 @@
 #include "core/guest/restore.h"
 #include "ct/ct.h"
 #include "ct/hooks.h"
+#include "drivers/guest_log.h"
 #include "guest/hook.h"
 #include "guest/task_volumes.h"
 #include "io/loop.h"
@@ -235,6 +236,12 @@ void compute_ct_task_notices(struct compute_ct_task *worker)
         compute_guest_notice(&worker->guest, "%s", *text);
 }
 
+char *compute_ct_task_log_folder(struct compute_ct_task *worker)
+{
+    return compute_log_folder(atl_task_state_dir(worker->task), worker->vmid, worker->guest.file.bytes,
+                              worker->guest.file.size, &worker->arena);
+}
+
 static enum atl_code start_container(struct compute_ct_task *worker, struct atl_error *err)
 {
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
@@ -260,7 +267,14 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     spec.ports = compute_ct_ports(config, worker->vmid, NULL, &worker->arena);
     if (worker->guest.check != NULL)
         return compute_ct_check_host(worker, &plan, &spec, err);
-    return worker->driver->start(&worker->host, worker->vmid, &plan, &spec, err);
+    spec.log_folder = compute_ct_task_log_folder(worker);
+    pb_lxc_start_spec_set_probation_s(&spec,
+                                      worker->spec->start != NULL ? worker->spec->start->probation_s : 0);
+    char *cursor = compute_log_end(spec.log_folder, &worker->arena);
+    const enum atl_code code = worker->driver->start(&worker->host, worker->vmid, &plan, &spec, err);
+    if (code != ATL_OK && plan.process != NULL)
+        compute_log_show(worker->task, spec.log_folder, cursor);
+    return code;
 }
 
 static void copy_debug_log(struct compute_ct_task *worker)

@@ -76,6 +76,9 @@ void compute_ct_task_host_info(struct compute_ct_task *worker, const Atoll__Lxc_
  * and take any other end for a failure. */
 void compute_ct_task_notices(struct compute_ct_task *worker);
 
+/* Returns the folder of the container's log. The worker has read the file. */
+char *compute_ct_task_log_folder(struct compute_ct_task *worker);
+
 /* Applies pending changes, looks up the volumes and starts the container. Needs worker->doc. */
 enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err);
 
@@ -97,7 +100,7 @@ enum atl_code compute_ct_halt_guest(struct compute_ct_task *worker, bool force, 
 enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct compute_ct_mount *mount,
                                     Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-constexpr int COMPUTE_CT_TASKS = 22;
+constexpr int COMPUTE_CT_TASKS = 24;
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
@@ -111,11 +114,17 @@ enum atl_code compute_ct_create_volumes(struct compute_ct_task *worker, struct a
 /* Replaces worker->doc by the configuration of the create request, creates its volumes and unpacks the
  * template. Does not write the file. After a failure, some of the volumes may exist. */
 enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker, struct atl_error *err);
+/*
+ * Gives `config`, a copy of the container's settings, a new root volume with the image of the create request,
+ * the image's settings, and its missing volumes. After a failure, some of the volumes may exist.
+ */
+enum atl_code compute_ct_fill_new_root(struct compute_ct_task *worker, Atoll__Lxc__V1__Config *config,
+                                       struct atl_error *err);
 /* Applies `start` and `ha-managed` to a container. Its file must be complete. */
 enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
-/* In task_check.c, task_create.c, task_hotplug.c, task_remove.c and task_resize.c. */
-atl_task_fn compute_ct_task_check, compute_ct_task_hotplug;
+/* In task_check.c, task_create.c, task_hotplug.c, task_remove.c, task_resize.c and task_update.c. */
+atl_task_fn compute_ct_task_check, compute_ct_task_hotplug, compute_ct_task_update, compute_ct_preview_update;
 enum atl_code compute_ct_task_create(struct atl_task *task, struct atl_error *err);
 enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *err);
 enum atl_code compute_ct_task_resize(struct atl_task *task, struct atl_error *err);

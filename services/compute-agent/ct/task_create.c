@@ -18,6 +18,7 @@
 #include "guest/task_volumes.h"
 #include "io/loop.h"
 #include "io/random.h"
+#include "pure/base/text.h"
 #include "pure/formats/digest.h"
 #include "pure/storage/volid.h"
 #include "task/undone.h"
@@ -41,6 +42,9 @@ struct create_op {
     const Atoll__Storage__V1__AllocatedVolume *allocated_root;
     uint64_t root_bytes; /* as requested; the storage may round it up */
     struct compute_ct_plan plan;
+    const char *root_request; /* "local:8"; the volumes of an image get the same */
+    bool is_update;           /* worker->doc is the container that gets the new root */
+    bool has_image;
 };
 
 /* The allocation reports a storage that cannot be used. */
@@ -132,6 +136,7 @@ static enum atl_code create_volumes(struct create_op *create_op, struct atl_erro
     struct atl_arena *arena = &create_op->worker->arena;
     Atoll__Lxc__V1__Config *config = create_op->config;
     create_op->root_id = compute_ct_mount_root_id(config->rootfs->idmap, create_op->map);
+    create_op->root_request = config->rootfs->volume;
     ATL_TRY(create_volume(create_op, "rootfs", &config->rootfs->volume, &config->rootfs->size, err));
     for (size_t i = 0; i < config->n_mp; i++) {
         const char *field = atl_arena_format(arena, "mp%" PRIu32, config->mp[i]->index);
@@ -180,6 +185,43 @@ static char *find_in_report(const struct atl_buf *report, const char *word, stru
     return atl_arena_strndup(arena, at, strcspn(at, "\n"));
 }
 
+static enum atl_code compile_settings(struct create_op *create_op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    struct compute_ct_host_info host_info;
+    const struct atl_line *raw = NULL;
+    const size_t raw_count = create_op->is_update ? compute_ct_doc_raw(&worker->doc, &raw) : 0;
+    compute_ct_task_host_info(worker, create_op->config, &host_info);
+    create_op->map = compute_ct_map_build(create_op->config, raw, raw_count, &host_info, &worker->arena);
+    return compute_ct_compile(create_op->config, raw, raw_count, &host_info, &worker->arena, &create_op->plan,
+                              err);
+}
+
+static enum atl_code apply_image(struct create_op *create_op, const char *settings, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    Atoll__Lxc__V1__Config *config = create_op->config;
+    const Atoll__Lxc__V1__File *pending = create_op->is_update ? worker->doc.pending : NULL;
+    create_op->has_image = true;
+    atl_task_log(worker->task, "applying the settings of the OCI image");
+    ATL_TRY(compute_ct_image_apply(config, settings, worker->spec->create->ostemplate, &worker->arena, err));
+    if (config->oci != NULL && config->oci->digest != NULL && !create_op->is_update)
+        atl_task_log(worker->task, "the image has the digest %s", config->oci->digest);
+    if (!compute_ct_is_application(config))
+        return ATL_OK;
+    ATL_TRY(compute_ct_image_add_volumes(config, pending != NULL ? pending->config : NULL, settings,
+                                         create_op->root_request, &worker->arena, err));
+    create_op->root_id = compute_ct_mount_root_id(NULL, create_op->map);
+    for (size_t i = 0; i < config->n_mp; i++) {
+        Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (compute_ct_volume_kind(mp->volume) == COMPUTE_CT_VOLUME_NEW)
+            ATL_TRY(create_volume(create_op,
+                                  atl_arena_format(&worker->arena, "mp%" PRIu32, config->mp[i]->index),
+                                  &mp->volume, &mp->size, err));
+    }
+    return compile_settings(create_op, err);
+}
+
 static enum atl_code apply_report(struct create_op *create_op, const struct atl_buf *report,
                                   struct atl_error *err)
 {
@@ -199,11 +241,12 @@ static enum atl_code apply_report(struct create_op *create_op, const struct atl_
     }
     if (skipped != NULL)
         atl_task_warn(worker->task, "%s files of the template could not be unpacked", skipped);
-    worker->doc.now->config = create_op->config;
-    if (image == NULL)
-        return ATL_OK;
-    atl_task_log(worker->task, "applying the settings of the OCI image");
-    return compute_ct_image_apply(&worker->doc, image, err);
+    if (!create_op->is_update)
+        worker->doc.now->config = create_op->config;
+    else if (image == NULL)
+        return atl_fail(err, ATL_E_INVALID, "image", "'%s' is no OCI image",
+                        worker->spec->create->ostemplate);
+    return image != NULL ? apply_image(create_op, image, err) : ATL_OK;
 }
 
 /*
@@ -275,7 +318,10 @@ static bool takes_template_files(const struct create_op *create_op, const struct
     return false;
 }
 
-/* Gives each new mount point the files that it would hide. The root's copy serves nested mount points. */
+/*
+ * Gives each new mount point the files that it would hide. The root's copy serves nested mount points. The
+ * empty folder of an image counts too, for its owner and mode.
+ */
 static enum atl_code fill_mount_points(struct create_op *create_op, const struct atl_buf *report,
                                        struct atl_error *err)
 {
@@ -286,10 +332,13 @@ static enum atl_code fill_mount_points(struct create_op *create_op, const struct
     pb_lxc_unpack_spec_set_archive(&spec, "");
     spec.mount = atl_arena_array(&worker->arena, Atoll__Lxc__V1__Mount *, plan->mount_count);
     spec.mount[spec.n_mount++] = &create_op->root;
+    auto map = create_op->map != NULL ? *create_op->map : pb_lxc_id_map();
+    spec.map = create_op->map != NULL ? &map : NULL;
     for (size_t i = 1; i < plan->mount_count; i++) {
         const struct compute_ct_mount *mount = &plan->mounts[i];
         const char *word = atl_arena_format(&worker->arena, "covers %zu", i - 1);
-        if (find_in_report(report, word, &worker->arena) == NULL || !takes_template_files(create_op, mount))
+        if ((!create_op->has_image && find_in_report(report, word, &worker->arena) == NULL) ||
+            !takes_template_files(create_op, mount))
             continue;
         atl_task_log(worker->task, "%s gets the template's files in '%s'", mount->slot, mount->target);
         ATL_TRY(compute_ct_task_mount(worker, mount, &spec.mount[spec.n_mount], err));
@@ -341,19 +390,17 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     atl_task_progress(worker->task, 0.2, "unpacking the template");
     worker->host.cancel = atl_task_cancel(worker->task);
     ATL_TRY(fill_root(create_op, &spec, &report, err));
-    ATL_TRY(fill_mount_points(create_op, &report, err));
-    return apply_report(create_op, &report, err);
+    ATL_TRY(apply_report(create_op, &report, err));
+    return fill_mount_points(create_op, &report, err);
 }
 
 /* Creates and fills the volumes, and puts the configuration into worker->doc. */
 static enum atl_code fill_container(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
-    struct compute_ct_host_info host_info;
-    struct compute_ct_plan *plan = &create_op->plan;
+    const struct compute_ct_plan *plan = &create_op->plan;
     create_op->root = pb_lxc_mount();
-    compute_ct_task_host_info(worker, create_op->config, &host_info);
-    create_op->map = compute_ct_map_build(create_op->config, NULL, 0, &host_info, &worker->arena);
+    ATL_TRY(compile_settings(create_op, err)); /* for the ids */
     create_op->template_key = make_template_key(create_op);
     enum atl_code code = create_volumes(create_op, err);
     if (code == ATL_OK && create_op->root.source == NULL)
@@ -361,7 +408,7 @@ static enum atl_code fill_container(struct create_op *create_op, struct atl_erro
             atl_fail(err, ATL_E_INVALID, "rootfs",
                      ATL_CODED("ct-needs-root", "a new container needs a new root volume, such as local:8"));
     if (code == ATL_OK)
-        code = compute_ct_compile(create_op->config, NULL, 0, &host_info, &worker->arena, plan, err);
+        code = compile_settings(create_op, err);
     if (code == ATL_OK) {
         pb_lxc_mount_copy_uid_map(&create_op->root, &worker->arena, plan->mounts[0].uid_map);
         pb_lxc_mount_copy_gid_map(&create_op->root, &worker->arena, plan->mounts[0].gid_map);
@@ -401,6 +448,22 @@ enum atl_code compute_ct_fill_from_template(struct compute_ct_task *worker, stru
     enum atl_code code = fill_container(&create_op, err);
     worker->driver->clean(&worker->host, worker->vmid);
     return code;
+}
+
+enum atl_code compute_ct_fill_new_root(struct compute_ct_task *worker, Atoll__Lxc__V1__Config *config,
+                                       struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const uint64_t bytes = config->rootfs->size != NULL ? compute_ct_size_bytes(config->rootfs->size) : 0;
+    ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path,
+                                      worker->spec->create->ostemplate, &info, err));
+    struct create_op create_op = {
+        .worker = worker, .config = config, .template_path = info->path, .is_update = true};
+    config->rootfs->volume = compute_ct_volume_request(
+        compute_ct_volume_store(config->rootfs->volume, &worker->arena), bytes, &worker->arena);
+    if (!atl_text_is(config->ostype, "unmanaged"))
+        config->ostype = NULL; /* the new image may have another distribution */
+    return fill_container(&create_op, err);
 }
 
 static enum atl_code download_template(struct create_op *create_op, struct atl_error *err)
@@ -449,10 +512,12 @@ enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct at
         return compute_ha_add(worker->task, &compute_ct_kind, worker->vmid, start, err);
     if (!start || worker->has_started_early)
         return ATL_OK;
-    /* A failed start is only a warning: the container was created. */
     struct atl_error error = {0};
-    if (compute_ct_start_guest(worker, &error) != ATL_OK)
-        atl_task_warn_undone(worker->task, "%s", error.text);
+    if (compute_ct_start_guest(worker, &error) == ATL_OK)
+        return ATL_OK;
+    if (compute_ct_is_application(worker->doc.now->config) && !worker->spec->create->restore)
+        return atl_fail_from(err, &error, "%s; the container was created, and is stopped", error.text);
+    atl_task_warn_undone(worker->task, "%s", error.text); /* clients take a failure for a missing container */
     return ATL_OK;
 }
 

@@ -19,13 +19,29 @@ static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_ta
     return ATL_OK;
 }
 
+/* An update holds the local lock until it has ended. High availability must not take that for a failed start.
+ */
+static enum atl_code lock_for_start(struct compute_ct_task *worker, struct atl_error *err)
+{
+    enum atl_code code = compute_ct_task_lock(worker, err);
+    if (!worker->spec->awaits_update)
+        return code;
+    while (code == ATL_E_CONFLICT && !atl_task_stopped(worker->task))
+        code = compute_ct_task_lock(worker, err);
+    if (code != ATL_OK)
+        return code;
+    ATL_TRY(compute_ct_read_config(worker, err));
+    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err);
+}
+
 /* Only for hook scripts, replicas and drivers without a start program. Otherwise atoll-lxc-start is the
  * worker. */
 static enum atl_code task_start(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    ATL_TRY(compute_ct_task_init(&worker, task, err));
+    ATL_TRY(compute_ct_task_init_unlocked(&worker, task, err));
+    ATL_TRY(lock_for_start(&worker, err));
     if (worker.driver->running(&worker.host, worker.vmid, &run)) {
         atl_task_log(task, "CT %" PRIu32 " already running", worker.vmid);
         return ATL_OK;
@@ -45,7 +61,7 @@ static enum atl_code task_stop(struct atl_task *task, struct atl_error *err)
     ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (!worker.driver->running(&worker.host, worker.vmid, &run)) {
         atl_task_log(task, "CT %" PRIu32 " not running", worker.vmid);
-        return ATL_OK;
+        return worker.driver->stop(&worker.host, worker.vmid, err); /* cancels a restart */
     }
     ATL_TRY(compute_ct_stop_guest(&worker, worker.spec->hookscript, err));
     if (worker.spec->applies_pending) /* otherwise a stop needs no other service */
@@ -76,7 +92,7 @@ static bool is_task_stopped(void *user)
     return atl_task_stopped(worker->task);
 }
 
-/* Returns the signal from lxc.signal.halt, or 0. */
+/* Returns the signal from lxc.signal.halt or from the image, or 0. */
 static int desired_signal(struct compute_ct_task *worker)
 {
     const struct atl_line *raw = NULL;
@@ -90,12 +106,18 @@ static int desired_signal(struct compute_ct_task *worker)
                           raw[i].value);
         return number;
     }
-    return 0;
+    const char *name = compute_ct_stop_signal(worker->doc.now->config);
+    return name != NULL ? compute_ct_signal(name, SIGRTMIN) : 0;
 }
 
 static enum atl_code shut_down(struct compute_ct_task *worker, bool force, struct atl_error *err)
 {
+    const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     int64_t seconds = worker->spec->has_timeout_s ? worker->spec->timeout_s : SHUTDOWN_S;
+    if (config->has_stop_timeout && (!worker->spec->has_timeout_s || config->stop_timeout <= seconds)) {
+        seconds = config->stop_timeout;
+        force = true;
+    }
     if (seconds < 0 || seconds > INT32_MAX) /* the nanoseconds must not overflow */
         seconds = seconds < 0 ? 0 : INT32_MAX;
     enum atl_code code = worker->driver->shutdown(&worker->host, worker->vmid, desired_signal(worker),
@@ -178,4 +200,6 @@ const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"move_volume", compute_ct_task_move_volume},
     {"vzhotplug", compute_ct_task_hotplug},
     {"vzrepair", compute_ct_task_repair},
+    {"vzupdate", compute_ct_task_update},
+    {"vzupdate-preview", compute_ct_preview_update},
 };

@@ -75,23 +75,30 @@ static void remove_old_snapshots(struct compute_op *op)
     }
 }
 
-static enum atl_code free_copies(struct compute_op *op, struct atl_error *err)
+enum atl_code compute_ct_free_unnamed(struct compute_ct_task *worker,
+                                      const Atoll__Guest__V1__Journal *journal, struct atl_error *err)
 {
-    struct compute_ct_task *worker = op->worker;
     size_t count = 0;
     char *const *named = compute_ct_doc_volumes(&worker->doc, &count);
-    char **keep = atl_arena_array(&worker->arena, char *, count + op->journal->n_keep + 1);
+    char **keep = atl_arena_array(&worker->arena, char *, count + journal->n_keep + 1);
     memcpy(keep, named, count * sizeof *keep);
-    for (size_t i = 0; i < op->journal->n_keep; i++)
-        keep[count++] = op->journal->keep[i];
+    for (size_t i = 0; i < journal->n_keep; i++)
+        keep[count++] = journal->keep[i];
     worker->guest.keep = keep;
     worker->guest.keep_count = count;
     bool complete = false;
-    ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
-    remove_old_snapshots(op);
     ATL_TRY(compute_guest_free_unreferenced(&worker->guest, &complete, err));
     if (!complete)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the copy of the volume cannot be removed yet");
+    return ATL_OK;
+}
+
+static enum atl_code free_copies(struct compute_op *op, struct atl_error *err)
+{
+    struct compute_ct_task *worker = op->worker;
+    ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
+    remove_old_snapshots(op);
+    ATL_TRY(compute_ct_free_unnamed(worker, op->journal, err));
     return compute_ct_write_lock(worker, op->journal->next_lock, err);
 }
 

@@ -17,8 +17,10 @@
 
 #include "drivers/lxc_mounted.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/loop.h"
 #include "io/process.h"
+#include "io/wait.h"
 #include "pure/base/buf.h"
 #include "pure/base/fnv.h"
 
@@ -173,6 +175,17 @@ enum atl_code compute_ct_start_wait(const struct compute_ct_host *host, uint32_t
     return code;
 }
 
+enum atl_code compute_ct_await_starter(const struct compute_ct_host *host, uint32_t vmid,
+                                       struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *folder = atl_format("%s/%" PRIu32, host->run_dir, vmid);
+    ATL_CLOSE_AT_EXIT int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct atl_wait wait = atl_wait_begin(START_LIMIT_S * ATL_SECOND, POLL_MS * ATL_MS);
+    if (fd >= 0 && !atl_lock_wait(fd, ATL_LOCK_EXCLUSIVE, &wait))
+        return atl_fail(err, ATL_E_DEADLINE, NULL, "an earlier start of CT %" PRIu32 " does not end", vmid);
+    return ATL_OK;
+}
+
 enum atl_code compute_ct_hotplug_wait(const struct compute_ct_host *host, uint32_t vmid,
                                       const Atoll__Lxc__V1__HotplugSpec *spec, struct atl_error *err)
 {
@@ -318,11 +331,28 @@ static bool end_monitor(int monitor, int init)
     return wait_for_exit(monitor, deadline, NULL, NULL);
 }
 
+/* The monitor of a container that has just ended still has its volumes, and has yet to record the end. */
+static enum atl_code finish_end(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *folder = compute_ct_folder(host, vmid, &arena);
+    struct compute_ct_run run;
+    char text[256];
+    const bool has_run = atl_fs_read_text(atl_arena_format(&arena, "%s/run", folder), text, sizeof text,
+                                          &read_start, NULL) == ATL_OK &&
+                         compute_ct_run_from_text(text, &run);
+    ATL_CLOSE_AT_EXIT int monitor = has_run ? process_fd(run.monitor, run.monitor_start) : -1;
+    if (monitor >= 0 && !end_monitor(monitor, -1))
+        return atl_fail(err, ATL_E_DEADLINE, NULL, "the monitor of CT %" PRIu32 " does not end", vmid);
+    compute_ct_forget_end(folder);
+    return ATL_OK;
+}
+
 enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err)
 {
     struct compute_ct_run run;
     if (!compute_ct_running(host, vmid, &run))
-        return ATL_OK;
+        return finish_end(host, vmid, err);
     ATL_CLOSE_AT_EXIT int monitor = process_fd(run.monitor, run.monitor_start);
     ATL_CLOSE_AT_EXIT int init = process_fd(run.init, run.init_start);
     compute_ct_thaw_images(host, vmid, &run);
@@ -351,7 +381,7 @@ enum atl_code compute_ct_shutdown_wait(const struct compute_ct_host *host, uint3
 {
     struct compute_ct_run run;
     if (!compute_ct_running(host, vmid, &run))
-        return ATL_OK;
+        return finish_end(host, vmid, err);
     ATL_CLOSE_AT_EXIT int monitor = process_fd(run.monitor, run.monitor_start);
     ATL_CLOSE_AT_EXIT int init = process_fd(run.init, run.init_start);
     if (halt_signal == 0)
@@ -395,6 +425,10 @@ void compute_ct_clean(const struct compute_ct_host *host, uint32_t vmid)
                                         "mknod.sock",
                                         COMPUTE_CT_CHANGED,
                                         COMPUTE_CT_REBOOTS,
+                                        COMPUTE_CT_ENDED,
+                                        COMPUTE_CT_RESTARTS,
+                                        COMPUTE_CT_HEALTH,
+                                        COMPUTE_CT_WAITING,
                                         COMPUTE_CT_PORTS,
                                         COMPUTE_CT_PORTS_DONE,
                                         COMPUTE_CT_PORTS_ERROR};

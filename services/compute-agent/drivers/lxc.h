@@ -15,7 +15,9 @@
 #include "atoll/lxc/v1/helper.pb-c.h"
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "core/ct/config.h"
+#include "core/ct/process.h"
 #include "core/ct/stat.h"
+#include "io/loop.h"
 
 constexpr int COMPUTE_CT_CPUS_MAX = 1024;
 constexpr int COMPUTE_CT_KERNEL_FILE_MAX = 1 << 20;
@@ -109,8 +111,33 @@ bool compute_ct_wants_start(const struct compute_ct_host *host, uint32_t vmid);
 #define COMPUTE_CT_PORTS_WARNINGS "ports-warnings" /* for the task's log */
 constexpr int COMPUTE_CT_PORTS_LOCK_FD = 3;
 
+/*
+ * Records in the container's folder (lxc_end.c). The monitor writes each end of process 1. A task that stops
+ * the container removes the record, so one that a stopped container still has tells of an end that nobody
+ * asked for.
+ */
+#define COMPUTE_CT_ENDED    "ended"
+#define COMPUTE_CT_RESTARTS "restarts"
+#define COMPUTE_CT_HEALTH   "health"
+#define COMPUTE_CT_WAITING  "waiting" /* like `run`, for an application that waits for its address */
+bool compute_ct_read_end(const char *folder, struct compute_ct_end *ret_end);
+void compute_ct_write_end(const char *folder, const struct compute_ct_end *end);
+void compute_ct_forget_end(const char *folder);
+struct compute_ct_restarts compute_ct_read_restarts(const char *folder);
+void compute_ct_write_restarts(const char *folder, const struct compute_ct_restarts *restarts);
+/* A result that has outlived its lifetime reads as unhealthy. */
+enum compute_health compute_ct_read_health(const char *folder);
+void compute_ct_write_health(const char *folder, enum compute_health health, atl_ns lifetime);
+
 /* Finds the container's processes, or returns false if it is not running. Removes a stale `run` file. */
 bool compute_ct_running(const struct compute_ct_host *host, uint32_t vmid, struct compute_ct_run *ret_run);
+
+/*
+ * atoll-lxc-start outlives a worker that is killed, and locks the container's folder while it runs. This
+ * waits for its end. Errors: ATL_E_DEADLINE.
+ */
+enum atl_code compute_ct_await_starter(const struct compute_ct_host *host, uint32_t vmid,
+                                       struct atl_error *err);
 
 /* Kills the container and waits until its monitor has cleaned up. Succeeds if it is not running. */
 enum atl_code compute_ct_stop_wait(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err);
@@ -213,6 +240,9 @@ void compute_ct_usage(const struct compute_ct_host *host, uint32_t vmid, const s
 /* Reads the container's interfaces and addresses from the kernel. Errors: ATL_E_STATE it is not running. */
 enum atl_code compute_ct_interfaces(const struct compute_ct_run *run, struct atl_arena *arena,
                                     Atoll__Lxc__V1__GetInterfacesReply *reply, struct atl_error *err);
+
+/* Returns the beginnings of the container's /proc/net/tcp and tcp6, which have the listening sockets. */
+char *compute_ct_read_sockets(const struct compute_ct_run *run, struct atl_arena *arena);
 
 /* --- internal to the driver --- */
 

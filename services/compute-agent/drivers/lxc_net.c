@@ -150,3 +150,22 @@ enum atl_code compute_ct_interfaces(const struct compute_ct_run *run, struct atl
         return atl_fail(err, ATL_E_IO, NULL, "the kernel did not list the container's addresses");
     return ATL_OK;
 }
+
+/* A kernel without IPv6 lacks the second table. */
+static const char *read_socket_table(int pid, const char *name, struct atl_arena *arena)
+{
+    constexpr int TABLE_BYTES_MAX = 32768;
+    char *text = atl_arena_array(arena, char, TABLE_BYTES_MAX + 1);
+    FILE *file = fopen(atl_arena_format(arena, "/proc/%d/net/%s", pid, name), "re");
+    if (file == NULL)
+        return "";
+    text[fread(text, 1, TABLE_BYTES_MAX, file)] = '\0';
+    (void)fclose(file);
+    return text;
+}
+
+char *compute_ct_read_sockets(const struct compute_ct_run *run, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%s\n%s", read_socket_table(run->init, "tcp", arena),
+                            read_socket_table(run->init, "tcp6", arena));
+}

@@ -1,13 +1,22 @@
-/* Reads any text as the metadata of an image without crashing. Every member has the same text. */
+/* Reads any text as the metadata of an image, as variables and as a log, without crashing. Every member has
+ * the same text. */
 #include <string.h>
 
 #include "core/ct/command.h"
+#include "core/ct/env.h"
 #include "core/ct/image.h"
+#include "core/guest/log_text.h"
+#include "pure/formats/utf8.h"
 
 static const char *read_member(const char *name, void *user)
 {
     const char *text = user;
     return text[0] == '[' && strcmp(name, "oci-layout") == 0 ? NULL : text;
+}
+
+static const char *keep_path(const char *path, struct atl_arena *)
+{
+    return path;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -22,8 +31,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t count = 0;
     (void)compute_ct_command_split(text, &arena, &count);
     (void)compute_ct_image_find("amd64", read_member, text, &arena, &image, NULL);
-    const char *settings = compute_ct_image_settings(text, "app:x:7:8::/:\n", text, &arena, NULL);
+    image = (struct compute_ct_image){.config = text};
+    const char *settings =
+        compute_ct_image_settings(&image, "app:x:7:8::/:\n", text, keep_path, &arena, NULL) ?: text;
     compute_ct_doc_new(NULL, &arena, &doc);
-    (void)compute_ct_image_apply(&doc, settings != NULL ? settings : text, NULL);
+    if (compute_ct_image_apply(doc.now->config, settings, "local:vztmpl/a.tar", &arena, NULL) == ATL_OK)
+        (void)compute_ct_image_add_volumes(doc.now->config, NULL, settings, "local:1", &arena, NULL);
+    (void)compute_ct_env_remove(compute_ct_env_merge(doc.now->config->oci_env, text, &arena), "A,B", &arena);
+    const char *plain = compute_log_plain((const char *)data, size, &arena);
+    atl_assert(atl_utf8_valid(plain, strlen(plain)) && strpbrk(plain, "\033\r\a") == NULL);
     return 0;
 }

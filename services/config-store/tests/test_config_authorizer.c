@@ -259,7 +259,7 @@ static const char *const table[][2] = {
     {"GET /cluster/firewall?(/explain|/groups|/macros)", USERS},
     {"GET /nodes/{node}?(/@(qemu|lxc)/{vmid})/firewall", USERS},
     {"GET /nodes/{node}/firewall/log", "PVE@(Admin|SysAdmin)"},
-    {"GET " GUEST "/{vmid}/firewall/log", "PVE@(Admin|VMAdmin|VMUser|DesktopUser)"},
+    {"GET " GUEST "/{vmid}/?(firewall/)log", "PVE@(Admin|VMAdmin|VMUser|DesktopUser)"},
     {"* /cluster/sdn/vnets/{vnet}?(/subnets*|/firewall*)", USERS},
     {"GET /cluster/sdn/@(controllers|dns|ipams|ipams/{ipam}/status|vnets|zones|subnets)", USERS},
     {"GET /cluster/sdn/@(fabrics/@(all|fabric|node)|prefix-lists|route-maps?(/entries))", USERS},

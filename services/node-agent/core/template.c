@@ -17,9 +17,9 @@ constexpr int OUTPUT_MAX_BYTES = 1 << 20;
 
 const char *const node_field_names[] = {"type", "hostname", "job-id", "alert", NULL};
 
-const char *const node_event_types[] = {"vzdump",  "restore-test", "replication",     "sync",
-                                        "verify",  "fencing",      "package-updates", "health",
-                                        "upgrade", "custom",       "system-mail",     NULL};
+const char *const node_event_types[] = {"vzdump",      "restore-test",    "replication", "sync",    "verify",
+                                        "fencing",     "package-updates", "health",      "upgrade", "custom",
+                                        "system-mail", "guest",           NULL};
 
 const char *node_find_field(const Atoll__Notification__V1__Message *message, const char *name)
 {

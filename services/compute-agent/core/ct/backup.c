@@ -107,12 +107,9 @@ static char *renew_volume(char *volume, const char *size, const struct compute_c
         origin = NULL;
     const char *storage =
         compute_restore_storage(request->storage_map, request->storage, origin ?: "local", arena);
-    if (bytes == 0)
-        return atl_arena_format(arena, "%s:%d", storage, strstr(volume, "subvol") != NULL ? 0 : DEFAULT_GIB);
-    const uint64_t mib = (bytes - 1) / (1 << 20) + 1;
-    /* The fraction is rounded down; the allocation rounds up to the same MiB. */
-    return atl_arena_format(arena, "%s:%" PRIu64 ".%04" PRIu64, storage, mib / 1024,
-                            mib % 1024 * 10000 / 1024);
+    if (bytes == 0 && strstr(volume, "subvol") == NULL)
+        return atl_arena_format(arena, "%s:%d", storage, DEFAULT_GIB);
+    return compute_ct_volume_request(storage, bytes, arena);
 }
 
 /*

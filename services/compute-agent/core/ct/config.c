@@ -6,10 +6,8 @@
 #include <string.h>
 
 #include "core/ct/build.h"
-#include "core/ct/command.h"
 #include "core/ct/helper_spec.h"
 #include "pure/base/array.h"
-#include "pure/base/nul_list.h"
 #include "pure/guest/lxc_keys.h"
 
 void compute_ct_add(struct compute_ct_build *build, const char *key, const char *value)
@@ -64,8 +62,9 @@ static void add_identity(struct compute_ct_build *build)
         compute_ct_add(build, "lxc.uts.name", config->hostname);
     else
         compute_ct_addf(build, "lxc.uts.name", "CT%" PRIu32, host_info->vmid);
-    if (config->entrypoint != NULL)
-        compute_ct_add(build, "lxc.init.cmd", config->entrypoint);
+    const char *command = compute_ct_command_line(build);
+    if (command != NULL)
+        compute_ct_add(build, "lxc.init.cmd", command);
     bool console = !config->has_console || config->console;
     compute_ct_addf(build, "lxc.tty.max", "%d",
                     config->has_tty && config->tty >= 0 && config->tty <= 6 ? (int)config->tty
@@ -82,31 +81,6 @@ static void add_identity(struct compute_ct_build *build)
                     host_info->vmid);
     /* Limits are set one level above the cgroup that the container can write to. */
     compute_ct_add(build, "lxc.cgroup.dir.container.inner", "ns");
-}
-
-static void add_environment(struct compute_ct_build *build)
-{
-    for (const char *at = build->config->env; at != NULL;) {
-        size_t length = atl_nul_list_entry_length(at);
-        compute_ct_add(build, "lxc.environment", atl_arena_strndup(build->arena, at, length));
-        at = at[length] != '\0' ? at + length + 2 : NULL;
-    }
-}
-
-/* liblxc splits lxc.init.cmd at spaces and knows no quotes. */
-static enum atl_code add_arguments(struct compute_ct_build *build, const struct atl_line *raw,
-                                   size_t raw_count)
-{
-    const char *entrypoint = build->config->entrypoint;
-    if (entrypoint == NULL || strpbrk(entrypoint, "'\"") == NULL)
-        return ATL_OK;
-    for (size_t i = 0; i < raw_count; i++)
-        if (strcmp(raw[i].key, "lxc.init.cmd") == 0)
-            return ATL_OK;
-    build->plan.arguments = compute_ct_command_split(entrypoint, build->arena, &build->plan.argument_count);
-    if (build->plan.arguments == NULL)
-        return atl_fail(build->err, ATL_E_INVALID, "entrypoint", "a quote is not closed");
-    return ATL_OK;
 }
 
 /* Allows a privileged container these devices and denies all others. */
@@ -246,13 +220,13 @@ enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config, const str
     build.map = compute_ct_map_build(config, raw, raw_count, host_info, arena);
     build.plan.debug = config->debug;
     add_identity(&build);
-    add_environment(&build);
+    compute_ct_build_environment(&build);
     add_isolation(&build);
     ATL_TRY(add_features(&build));
     ATL_TRY(compute_ct_build_mounts(&build));
     ATL_TRY(compute_ct_build_devices(&build));
     ATL_TRY(compute_ct_build_net(&build));
-    ATL_TRY(add_arguments(&build, raw, raw_count));
+    ATL_TRY(compute_ct_build_process(&build, ATL_FIND(raw, raw_count, key, "lxc.init.cmd") != NULL));
     compute_ct_build_limits(&build);
     ATL_TRY(add_raw(&build, raw, raw_count));
     build.plan.seccomp = seccomp_text(&build);

@@ -66,7 +66,9 @@ struct compute_ct_plan {
     size_t device_count;
     char **arguments; /* command line of init if liblxc cannot split it; otherwise NULL */
     size_t argument_count;
-    char **dhcp; /* interfaces for which the host runs a DHCP client */
+    Atoll__Lxc__V1__Process *process;    /* or NULL */
+    Atoll__Lxc__V1__HealthProbe *health; /* or NULL */
+    char **dhcp;                         /* interfaces for which the host runs a DHCP client */
     size_t dhcp_count;
     char **dhcp6; /* the same for DHCPv6 */
     size_t dhcp6_count;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/lxc.msg.h"
+#include "core/ct/env.h"
 #include "core/ct/update.h"
 #include "pure/base/text.h"
 
@@ -33,6 +34,21 @@ Atoll__Lxc__V1__File *compute_ct_file_new(struct atl_arena *arena)
     return file;
 }
 
+/* Proxmox VE stores `env` as one raw line for each variable. */
+static void read_runtime_variables(struct atl_section *section, struct atl_arena *arena)
+{
+    Atoll__Lxc__V1__Config *config = ((Atoll__Lxc__V1__File *)section->message)->config;
+    size_t kept = 0;
+    for (size_t i = 0; i < section->unknown_count; i++) {
+        const struct atl_line line = section->unknown[i];
+        if (strcmp(line.key, "lxc.environment.runtime") == 0 && strchr(line.value, '=') != NULL)
+            config->env = compute_ct_env_merge(config->env, line.value, arena);
+        else
+            section->unknown[kept++] = line;
+    }
+    section->unknown_count = kept;
+}
+
 enum atl_code compute_ct_doc_read(const char *text, size_t length, struct atl_arena *arena,
                                   struct compute_ct_doc *ret_doc, struct atl_error *err)
 {
@@ -49,6 +65,7 @@ enum atl_code compute_ct_doc_read(const char *text, size_t length, struct atl_ar
     for (size_t i = 0; i < doc.count; i++) {
         Atoll__Lxc__V1__File *file = (Atoll__Lxc__V1__File *)doc.sections[i].message;
         add_missing_messages(file, arena);
+        read_runtime_variables(&doc.sections[i], arena);
         const char *root = file->config->rootfs != NULL ? file->config->rootfs->volume : NULL;
         if (root != NULL && root[strspn(root, "0123456789.")] == '\0') /* only a request may give a size */
             return atl_fail(err, ATL_E_INVALID, NULL,

@@ -120,9 +120,9 @@ char **compute_ct_without_effect(const Atoll__Lxc__V1__Config *config, struct at
     if (config->unprivileged && config->features != NULL && config->features->mount != NULL)
         add_notice(&notices, "features: ", "mount",
                    "the kernel lets an unprivileged container mount no network or disk file system");
-    if (config->nameserver != NULL && is_unmanaged(config->ostype))
+    if (config->nameserver != NULL && is_unmanaged(config->ostype) && config->oci == NULL)
         add_notice(&notices, "", "nameserver", no_files);
-    if (config->searchdomain != NULL && is_unmanaged(config->ostype))
+    if (config->searchdomain != NULL && is_unmanaged(config->ostype) && config->oci == NULL)
         add_notice(&notices, "", "searchdomain", no_files);
     return notices.texts;
 }

@@ -61,6 +61,7 @@ Atoll__Lxc__V1__Setup *compute_ct_setup_build(const Atoll__Lxc__V1__Config *conf
     setup->ostype = atl_arena_strdup(arena, config->ostype ?: "unmanaged");
     setup->hostname = config->hostname ?: atl_arena_format(arena, "CT%" PRIu32, vmid);
     setup->timezone = config->timezone;
+    pb_lxc_setup_set_application(setup, config->oci != NULL);
     fill_resolver(config, resolv, arena, setup);
     setup->net = atl_arena_array(arena, Atoll__Lxc__V1__SetupNet *, config->n_net + 1);
     for (size_t i = 0; i < config->n_net; i++) {
@@ -134,6 +135,8 @@ void compute_ct_start_add_plan(const struct compute_ct_plan *plan,
     spec->dhcp6 = plan->dhcp6;
     spec->n_dhcp6 = plan->dhcp6_count;
     pb_lxc_start_spec_set_mknod(spec, plan->mknod);
+    spec->process = plan->process;
+    spec->health = plan->health;
     spec->argument = plan->arguments;
     spec->n_argument = plan->argument_count;
     pb_lxc_start_spec_set_cgroup_version(spec, host_info->cgroup_version);

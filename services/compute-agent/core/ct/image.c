@@ -7,7 +7,11 @@
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/command.h"
+#include "core/ct/env.h"
+#include "core/ct/process.h"
 #include "core/ct/stat.h"
+#include "core/ct/user.h"
+#include "core/ct/volume.h"
 #include "pure/base/nul_list.h"
 #include "pure/base/text.h"
 #include "pure/formats/json_read.h"
@@ -17,7 +21,8 @@ constexpr int INDEX_DEPTH_MAX = 4;
 constexpr int SHA256_DIGITS = 64;
 constexpr int SIGRTMIN_LINUX = 34;
 constexpr int SETTINGS_MAX = 32768;
-constexpr int GROUPS_MAX = 64;
+constexpr int VOLUMES_MAX = 16;
+constexpr uint32_t MOUNT_POINTS = 256;
 
 static const char field[] = "ostemplate";
 static const char hex_digits[] = "0123456789abcdef";
@@ -76,6 +81,13 @@ static const char *blob_name(const json_object *descriptor, struct atl_arena *ar
     return name;
 }
 
+/* Returns the digest after which a member is named, or NULL. */
+static const char *digest_of_member(const char *name, struct atl_arena *arena)
+{
+    const char *hex = atl_path_name(name);
+    return strspn(hex, hex_digits) == SHA256_DIGITS ? atl_arena_format(arena, "sha256:%.64s", hex) : NULL;
+}
+
 static bool fits_platform(const struct search *search, const json_object *platform)
 {
     return strcmp(as_text(get_member(platform, "os")), "linux") == 0 &&
@@ -127,6 +139,10 @@ static const char *choose_manifest(struct search *search, const json_object *man
             return NULL;
         }
         chosen = chosen ?: name;
+        const char *reference =
+            as_text(get_member(get_member(entry, "annotations"), "org.opencontainers.image.ref.name"));
+        if (strpbrk(reference, ":/") != NULL) /* some programs write only the tag there */
+            search->image.reference = atl_arena_strdup(search->arena, reference);
     }
     if (chosen == NULL)
         (void)atl_fail(search->err, ATL_E_INVALID, field, "the archive has no image for linux/%s",
@@ -142,6 +158,7 @@ static enum atl_code find_in_layout(struct search *search)
         if (object == NULL)
             return atl_fail(search->err, ATL_E_INVALID, field, "'%.100s' of the image is missing or damaged",
                             name);
+        search->image.digest = digest_of_member(name, search->arena);
         if (get_member(object, "layers") != NULL)
             return set_image(search, blob_name(get_member(object, "config"), search->arena),
                              get_member(object, "layers"));
@@ -159,6 +176,7 @@ static enum atl_code find_in_docker_archive(struct search *search)
         return atl_fail(search->err, ATL_E_INVALID, field, "the archive must hold one image, but lists %zu",
                         atl_json_length(list));
     const json_object *entry = json_object_array_get_idx(list, 0);
+    search->image.digest = digest_of_member(as_text(get_member(entry, "Config")), search->arena);
     return set_image(search, as_text(get_member(entry, "Config")), get_member(entry, "Layers"));
 }
 
@@ -180,103 +198,54 @@ enum atl_code compute_ct_image_find(const char *arch, compute_ct_image_read_fn *
     return ATL_OK;
 }
 
-/* --- the user --- */
+/* --- the report --- */
 
-static bool is_number(const char *text)
+/* Data in these folders never lasts. */
+static bool can_be_volume(const char *path)
 {
-    return text[0] != '\0' && strlen(text) < 10 && text[strspn(text, "0123456789")] == '\0';
+    static const char *const others[] = {"/dev", "/proc", "/sys"};
+    for (size_t i = 0; i < ATL_COUNT(others); i++)
+        if (compute_ct_path_covers(others[i], path))
+            return false;
+    return strcmp(path, "/") != 0;
 }
 
-/* The fields of a line of passwd or group. */
-enum { NAME_FIELD, ID_FIELD = 2, GID_FIELD, MEMBERS_FIELD = GID_FIELD, HOME_FIELD = 5, ACCOUNT_FIELDS };
-
-/* Splits the next line, and advances *lines. Missing fields are empty. Returns false after the last line. */
-static bool next_account(char **lines, const char *ret_fields[ACCOUNT_FIELDS])
+static json_object *prepare_volumes(json_object *given, compute_ct_image_folder_fn *make_folder,
+                                    struct atl_arena *arena)
 {
-    char *rest = strsep(lines, "\n");
-    if (rest == NULL)
-        return false;
-    for (size_t i = 0; i < ACCOUNT_FIELDS; i++)
-        ret_fields[i] = rest != NULL ? strsep(&rest, ":") : "";
-    return true;
-}
-
-/* Finds a name or an id in passwd or group. Without an entry, the fields stay as they are. */
-static void find_account(const char *file, const char *name, const char *fields[ACCOUNT_FIELDS],
-                         struct atl_arena *arena)
-{
-    const char *line[ACCOUNT_FIELDS];
-    for (char *lines = atl_arena_strdup(arena, file); next_account(&lines, line);) {
-        if (strcmp(line[is_number(name) ? ID_FIELD : NAME_FIELD], name) == 0) {
-            memcpy(fields, line, sizeof line);
-            return;
-        }
+    json_object *paths = json_object_new_array();
+    if (!json_object_is_type(given, json_type_object))
+        return paths;
+    for (struct lh_entry *entry = lh_table_head(json_object_get_object(given)); entry != NULL;
+         entry = lh_entry_next(entry)) {
+        const char *path = make_folder(lh_entry_k(entry), arena);
+        if (path != NULL && can_be_volume(path))
+            (void)json_object_array_add(paths, json_object_new_string(path));
     }
+    return paths;
 }
 
-/* Returns "27,44": the groups that list the user. A container has no ids beyond 65535. */
-static const char *list_groups(const char *group, const char *user_name, struct atl_arena *arena)
-{
-    const char *member = atl_arena_format(arena, ",%s,", user_name);
-    const char *line[ACCOUNT_FIELDS];
-    const char *list = "";
-    size_t count = 0;
-    for (char *lines = atl_arena_strdup(arena, group); count < GROUPS_MAX && next_account(&lines, line);)
-        if (is_number(line[ID_FIELD]) && strtoul(line[ID_FIELD], NULL, 10) <= UINT16_MAX &&
-            strstr(atl_arena_format(arena, ",%s,", line[MEMBERS_FIELD]), member) != NULL)
-            list = atl_arena_format(arena, "%s%s%s", list, count++ > 0 ? "," : "", line[ID_FIELD]);
-    return list;
-}
-
-struct image_user {
-    const char *uid;
-    const char *gid;
-    const char *groups;
-    const char *home;
-};
-
-/* Resolves USER or USER:GROUP. As in Docker, the second form has no further groups. Root needs none. */
-static bool resolve_user(const char *text, const char *passwd, const char *group, struct image_user *ret_user,
-                         struct atl_arena *arena)
-{
-    char *group_name = atl_arena_strdup(arena, text);
-    const char *user_name = strsep(&group_name, ":");
-    const char *id = user_name[0] == '\0' || strcmp(user_name, "root") == 0 ? "0" : user_name;
-    const char *account[ACCOUNT_FIELDS] = {[ID_FIELD] = id, [GID_FIELD] = "0", [HOME_FIELD] = ""};
-    const char *named_group[ACCOUNT_FIELDS] = {[ID_FIELD] = group_name};
-    find_account(passwd, id, account, arena); /* a number needs no entry */
-    if (group_name != NULL)
-        find_account(group, group_name, named_group, arena);
-
-    const bool has_groups = group_name == NULL && account[NAME_FIELD] != NULL &&
-                            account[NAME_FIELD][0] != '\0' && strcmp(account[ID_FIELD], "0") != 0;
-    *ret_user =
-        (struct image_user){.uid = account[ID_FIELD],
-                            .gid = named_group[ID_FIELD] ?: account[GID_FIELD],
-                            .groups = has_groups ? list_groups(group, account[NAME_FIELD], arena) : "",
-                            .home = account[HOME_FIELD][0] == '/' ? account[HOME_FIELD] : "/"};
-    return is_number(ret_user->uid) && is_number(ret_user->gid);
-}
-
-const char *compute_ct_image_settings(const char *config, const char *passwd, const char *group,
+const char *compute_ct_image_settings(const struct compute_ct_image *image, const char *passwd,
+                                      const char *group, compute_ct_image_folder_fn *make_folder,
                                       struct atl_arena *arena, struct atl_error *err)
 {
-    static const char *const keys[] = {"Entrypoint", "Cmd", "Env", "WorkingDir", "StopSignal"};
-    JSON_AT_EXIT json_object *whole = parse_json(config);
+    static const char *const keys[] = {"Entrypoint", "Cmd",  "Env",        "WorkingDir",
+                                       "StopSignal", "User", "Healthcheck"};
+    JSON_AT_EXIT json_object *whole = parse_json(image->config);
     JSON_AT_EXIT json_object *settings = json_object_new_object();
     const json_object *given = get_member(whole, "config");
     const char *user = as_text(get_member(given, "User"));
-    struct image_user resolved;
-    if (!resolve_user(user, passwd, group, &resolved, arena)) {
+    if (!compute_ct_user_resolve(user, passwd, group, &(struct compute_ct_user){0}, arena)) {
         (void)atl_fail(err, ATL_E_INVALID, field, "the image does not define its user '%.100s'", user);
         return NULL;
     }
+    (void)make_folder(as_text(get_member(given, "WorkingDir")), arena); /* a start reports a failure */
     for (size_t i = 0; i < ATL_COUNT(keys); i++)
         (void)json_object_object_add(settings, keys[i], json_object_get(get_member(given, keys[i])));
-    (void)json_object_object_add(settings, "Uid", json_object_new_string(resolved.uid));
-    (void)json_object_object_add(settings, "Gid", json_object_new_string(resolved.gid));
-    (void)json_object_object_add(settings, "Groups", json_object_new_string(resolved.groups));
-    (void)json_object_object_add(settings, "Home", json_object_new_string(resolved.home));
+    (void)json_object_object_add(settings, "Volumes",
+                                 prepare_volumes(get_member(given, "Volumes"), make_folder, arena));
+    (void)json_object_object_add(settings, "Reference", json_object_new_string(image->reference ?: ""));
+    (void)json_object_object_add(settings, "Digest", json_object_new_string(image->digest ?: ""));
     const char *text = json_object_to_json_string_ext(settings, JSON_C_TO_STRING_PLAIN);
     if (strlen(text) <= SETTINGS_MAX)
         return atl_arena_strdup(arena, text);
@@ -294,116 +263,173 @@ static bool is_one_line(const char *text)
     return atl_utf8_valid(text, strlen(text));
 }
 
-static enum atl_code add_raw(struct compute_ct_doc *doc, const char *key, const char *value,
-                             struct atl_error *err)
+static const char *join_words(const json_object *words, size_t first, struct atl_buf *command)
 {
-    if (!is_one_line(value))
-        return atl_fail(err, ATL_E_INVALID, field, "the image's value for %s has control characters", key);
-    atl_section_add(&doc->sections[0], key, atl_arena_strdup(doc->arena, value), doc->arena);
-    return ATL_OK;
+    for (size_t i = first; i < atl_json_length(words); i++)
+        compute_ct_command_add(command, as_text(json_object_array_get_idx(words, i)));
+    return command->data ?: "";
 }
 
-static bool has_variable(const char *env, const char *entry)
+/* A variable that the setting cannot hold is no obstacle if the user has replaced it. */
+static enum atl_code join_variables(const json_object *entries, const char *own, struct atl_buf *env,
+                                    struct atl_error *err)
 {
-    size_t name = strcspn(entry, "=") + 1;
-    while (env != NULL && strncmp(env, entry, name) != 0) {
-        size_t length = atl_nul_list_entry_length(env);
-        env = env[length] != '\0' ? env + length + 2 : NULL;
+    for (size_t i = 0; i < atl_json_length(entries); i++) {
+        const char *entry = as_text(json_object_array_get_idx(entries, i));
+        const size_t name = strcspn(entry, "=");
+        if (name == 0 || entry[name] == '\0')
+            continue;
+        const bool has_plain_name =
+            strspn(entry, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-") == name;
+        if (has_plain_name && is_one_line(entry) && entry[atl_nul_list_entry_length(entry)] == '\0')
+            atl_buf_printf(env, "%s%s", env->length > 0 ? "\\0" : "", entry);
+        else if (has_plain_name && !compute_ct_env_has(own, entry))
+            return atl_fail(err, ATL_E_INVALID, "env",
+                            "the image's variable %.*s has control characters; set it in env",
+                            (int)(name < 60 ? name : 60), entry);
     }
-    return env != NULL;
-}
-
-/* `env` takes only names of letters, digits and underscores. Other variables become raw lines. */
-static enum atl_code apply_variable(struct compute_ct_doc *doc, const char *entry, struct atl_error *err)
-{
-    Atoll__Lxc__V1__Config *config = doc->now->config;
-    size_t name = strspn(entry, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
-    if (name == 0 || strchr(entry, '=') == NULL || has_variable(config->env, entry))
-        return ATL_OK;
-    if (!is_one_line(entry))
-        return atl_fail(err, ATL_E_INVALID, "env",
-                        "the image's variable %.*s has control characters; set it in env",
-                        (int)(name < 60 ? name : 60), entry);
-    if (entry[name] != '=' || entry[atl_nul_list_entry_length(entry)] != '\0')
-        return add_raw(doc, "lxc.environment", entry, err);
-    config->env = config->env != NULL ? atl_arena_format(doc->arena, "%s\\0%s", config->env, entry)
-                                      : atl_arena_strdup(doc->arena, entry);
     return ATL_OK;
 }
 
-static enum atl_code apply_command(struct compute_ct_doc *doc, const json_object *settings,
-                                   struct atl_error *err)
+static void add_property(struct atl_buf *text, const char *key, const char *value)
 {
-    static const char *const keys[] = {"Entrypoint", "Cmd"};
+    if (*value != '\0')
+        atl_buf_printf(text, "%s%s=", text->length > 0 ? "," : "", key);
+    for (; *value != '\0'; value++)
+        if (*value == ',')
+            atl_buf_text(text, "%2C");
+        else
+            atl_buf_char(text, *value);
+}
+
+static const char *describe_health(json_object *check, struct atl_buf *text)
+{
+    static const char *const times[][2] = {
+        {"Interval", "interval"}, {"Timeout", "timeout"}, {"StartPeriod", "start-period"}};
+    constexpr int64_t NS = 1'000'000'000;
     ATL_BUF_AT_EXIT struct atl_buf command = {0};
-    for (size_t k = 0; k < ATL_COUNT(keys); k++) {
-        const json_object *words = get_member(settings, keys[k]);
-        for (size_t i = 0; i < atl_json_length(words); i++)
-            compute_ct_command_add(&command, as_text(json_object_array_get_idx(words, i)));
+    const json_object *test = get_member(check, "Test");
+    if (atl_json_length(test) < 2)
+        return "";
+    if (strcmp(as_text(json_object_array_get_idx(test, 0)), "CMD-SHELL") == 0)
+        atl_buf_text(&command, "/bin/sh -c");
+    add_property(text, "command", join_words(test, 1, &command));
+    add_property(text, "shell", "0");
+    for (size_t i = 0; i < ATL_COUNT(times); i++) {
+        const int64_t ns = atl_json_number(check, times[i][0]);
+        if (ns > 0)
+            atl_buf_printf(text, ",%s=%" PRId64, times[i][1], ns < 86400 * NS ? (ns + NS - 1) / NS : 86400);
     }
-    if (doc->now->config->entrypoint != NULL || command.length == 0)
+    const int64_t retries = atl_json_number(check, "Retries");
+    if (retries > 0)
+        atl_buf_printf(text, ",retries=%" PRId64, retries < 1000 ? retries : 1000);
+    return text->data;
+}
+
+static const char *describe_origin(const json_object *settings, const char *archive, struct atl_buf *text)
+{
+    const char *reference = as_text(get_member(settings, "Reference"));
+    add_property(text, "image", reference[0] != '\0' ? reference : archive);
+    add_property(text, "digest", as_text(get_member(settings, "Digest")));
+    add_property(text, "user", as_text(get_member(settings, "User")));
+    add_property(text, "stop-signal", as_text(get_member(settings, "StopSignal")));
+    return text->data ?: "";
+}
+
+/* The codec checks the value, because it comes from the image. An empty one removes the setting. */
+static enum atl_code record_setting(Atoll__Lxc__V1__Config *config, struct atl_param param,
+                                    struct atl_arena *arena, struct atl_error *err)
+{
+    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
+    ProtobufCMessage *one = NULL;
+    (void)atl_message_clear(&atl_msg_lxc_v1_Config, &config->base, param.name); /* may be unset */
+    if (param.value[0] == '\0')
         return ATL_OK;
-    if (!is_one_line(command.data))
-        return atl_fail(err, ATL_E_INVALID, "entrypoint",
-                        "the image's command has control characters; set entrypoint");
-    doc->now->config->entrypoint = atl_arena_strdup(doc->arena, command.data);
+    if (!is_one_line(param.value) ||
+        atl_params_decode(&atl_msg_lxc_v1_Config, &param, 1, arena, &one, errors) != ATL_OK)
+        return atl_fail(err, ATL_E_INVALID, field, "the image's value for %s is invalid: %s", param.name,
+                        errors->count > 0 ? errors->items[0].text : "it has control characters");
+    atl_message_merge(&atl_msg_lxc_v1_Config, &config->base, one, arena);
     return ATL_OK;
 }
 
-static bool runs_init_system(const Atoll__Lxc__V1__Config *config)
-{
-    static const char *const programs[] = {"/sbin/init", "/usr/sbin/init", "/lib/systemd/systemd",
-                                           "/usr/lib/systemd/systemd"};
-    for (size_t i = 0; config->entrypoint != NULL && i < ATL_COUNT(programs); i++)
-        if (strcmp(config->entrypoint, programs[i]) == 0)
-            return true;
-    return config->entrypoint == NULL;
-}
-
-/*
- * An application has no init system that sets addresses and HOME, and mounts /dev/shm. As in Docker, any user
- * may listen on the low ports of the container's own network.
- */
-static enum atl_code adapt_to_application(struct compute_ct_doc *doc, const char *stop_signal,
-                                          const char *home, struct atl_error *err)
-{
-    Atoll__Lxc__V1__Config *config = doc->now->config;
-    for (size_t i = 0; i < config->n_net; i++) {
-        Atoll__Lxc__V1__Net *net = config->net[i]->value;
-        if (net != NULL && !net->has_host_managed)
-            pb_lxc_net_set_host_managed(net, true);
-    }
-    ATL_TRY(apply_variable(doc, atl_arena_format(doc->arena, "HOME=%s", home), err));
-    ATL_TRY(add_raw(doc, "lxc.sysctl.net.ipv4.ip_unprivileged_port_start", "0", err));
-    ATL_TRY(add_raw(doc, "lxc.mount.entry", "tmpfs dev/shm tmpfs nosuid,nodev,create=dir 0 0", err));
-    return stop_signal[0] == '\0' ? add_raw(doc, "lxc.signal.halt", "SIGTERM", err) : ATL_OK;
-}
-
-enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *settings, struct atl_error *err)
+enum atl_code compute_ct_image_apply(Atoll__Lxc__V1__Config *config, const char *settings,
+                                     const char *archive, struct atl_arena *arena, struct atl_error *err)
 {
     JSON_AT_EXIT json_object *object = parse_json(settings);
-    const json_object *env = get_member(object, "Env");
-    const char *uid = as_text(get_member(object, "Uid"));
-    const char *gid = as_text(get_member(object, "Gid"));
-    const char *groups = as_text(get_member(object, "Groups"));
-    const char *folder = as_text(get_member(object, "WorkingDir"));
+    ATL_BUF_AT_EXIT struct atl_buf origin = {0};
+    ATL_BUF_AT_EXIT struct atl_buf entrypoint = {0};
+    ATL_BUF_AT_EXIT struct atl_buf command = {0};
+    ATL_BUF_AT_EXIT struct atl_buf env = {0};
+    ATL_BUF_AT_EXIT struct atl_buf health = {0};
     const char *stop_signal = as_text(get_member(object, "StopSignal"));
-    if (!is_number(uid) || !is_number(gid) || groups[strspn(groups, "0123456789,")] != '\0' ||
-        (stop_signal[0] != '\0' && compute_ct_signal(stop_signal, SIGRTMIN_LINUX) == 0))
-        return atl_fail(err, ATL_E_INVALID, field, "the image has an invalid user or stop signal");
-    ATL_TRY(apply_command(doc, object, err));
-    for (size_t i = 0; i < atl_json_length(env); i++)
-        ATL_TRY(apply_variable(doc, as_text(json_object_array_get_idx(env, i)), err));
-    const char *const lines[][3] = {/* key, value, default */
-                                    {"lxc.signal.halt", stop_signal, ""},
-                                    {"lxc.init.groups", groups, ""},
-                                    {"lxc.init.gid", gid, "0"},
-                                    {"lxc.init.uid", uid, "0"},
-                                    {"lxc.init.cwd", folder, ""}};
-    for (size_t i = 0; i < ATL_COUNT(lines); i++)
-        if (strcmp(lines[i][1], lines[i][2]) != 0)
-            ATL_TRY(add_raw(doc, lines[i][0], lines[i][1], err));
-    if (!runs_init_system(doc->now->config))
-        ATL_TRY(adapt_to_application(doc, stop_signal, as_text(get_member(object, "Home")), err));
+    const char *folder = as_text(get_member(object, "WorkingDir"));
+    if (stop_signal[0] != '\0' && compute_ct_signal(stop_signal, SIGRTMIN_LINUX) == 0)
+        return atl_fail(err, ATL_E_INVALID, field, "the image has an invalid stop signal");
+    ATL_TRY(join_variables(get_member(object, "Env"), config->env, &env, err));
+    const struct atl_param params[] = {
+        {"oci", describe_origin(object, archive, &origin)},
+        {"oci-entrypoint", join_words(get_member(object, "Entrypoint"), 0, &entrypoint)},
+        {"oci-command", join_words(get_member(object, "Cmd"), 0, &command)},
+        {"oci-env", env.data ?: ""},
+        {"oci-workdir",
+         folder[0] == '/' || folder[0] == '\0' ? folder : atl_arena_format(arena, "/%s", folder)},
+        {"oci-healthcheck", describe_health(get_member(object, "Healthcheck"), &health)}};
+    for (size_t i = 0; i < ATL_COUNT(params); i++)
+        ATL_TRY(record_setting(config, params[i], arena, err));
+    for (size_t i = 0; compute_ct_is_application(config) && i < config->n_net; i++) {
+        Atoll__Lxc__V1__Net *net = config->net[i]->value;
+        if (net != NULL && !net->has_host_managed) /* no init system sets its addresses */
+            pb_lxc_net_set_host_managed(net, true);
+    }
+    return ATL_OK;
+}
+
+/* --- the image's volumes --- */
+
+static bool is_on_mount_point(const Atoll__Lxc__V1__Config *config, const char *path, struct atl_arena *arena)
+{
+    for (size_t i = 0; i < config->n_mp; i++) {
+        const Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp != NULL && mp->mp != NULL && compute_ct_path_covers(compute_ct_path_tidy(mp->mp, arena), path))
+            return true;
+    }
+    return false;
+}
+
+static uint32_t find_free_index(const Atoll__Lxc__V1__Config *config, const Atoll__Lxc__V1__Config *pending,
+                                struct atl_arena *arena)
+{
+    uint32_t index = 0;
+    for (; index < MOUNT_POINTS; index++) {
+        const char *name = atl_arena_format(arena, "mp%" PRIu32, index);
+        if (!atl_message_given(&atl_msg_lxc_v1_Config, &config->base, name) &&
+            (pending == NULL || !atl_message_given(&atl_msg_lxc_v1_Config, &pending->base, name)))
+            break;
+    }
+    return index;
+}
+
+enum atl_code compute_ct_image_add_volumes(Atoll__Lxc__V1__Config *config,
+                                           const Atoll__Lxc__V1__Config *pending, const char *settings,
+                                           const char *volume, struct atl_arena *arena, struct atl_error *err)
+{
+    JSON_AT_EXIT json_object *object = parse_json(settings);
+    const json_object *paths = get_member(object, "Volumes");
+    if (atl_json_length(paths) > VOLUMES_MAX)
+        return atl_fail(err, ATL_E_LIMIT, field, "the image has more than %d volumes", VOLUMES_MAX);
+    for (size_t i = 0; i < atl_json_length(paths); i++) {
+        const char *path = as_text(json_object_array_get_idx(paths, i));
+        if (is_on_mount_point(config, path, arena) ||
+            (pending != NULL && is_on_mount_point(pending, path, arena)))
+            continue;
+        if (strchr(path, ',') != NULL)
+            return atl_fail(err, ATL_E_INVALID, field,
+                            "a volume of the image has a comma in its path; add a mount point above it");
+        const struct atl_param mp = {
+            atl_arena_format(arena, "mp%" PRIu32, find_free_index(config, pending, arena)),
+            atl_arena_format(arena, "%s,mp=%s,backup=1", volume, path)};
+        ATL_TRY(record_setting(config, mp, arena, err));
+    }
     return ATL_OK;
 }

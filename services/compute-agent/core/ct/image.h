@@ -15,6 +15,8 @@ struct compute_ct_image {
     const char **layers; /* member names, lowest layer first */
     size_t layer_count;
     const char **diff_ids; /* the digest of each uncompressed layer, "sha256:HEX"; "": none is given */
+    const char *reference; /* under which it was pulled; NULL: unknown */
+    const char *digest;    /* of the manifest, or in an older archive of the configuration; may be NULL */
 };
 
 /* Returns the text of an archive member, or NULL if it is missing or too large. */
@@ -28,18 +30,32 @@ enum atl_code compute_ct_image_find(const char *arch, compute_ct_image_read_fn *
                                     struct atl_arena *arena, struct compute_ct_image *ret_image,
                                     struct atl_error *err);
 
+/* Creates a folder of the image with its parents. Returns its path without links, or NULL. */
+typedef const char *compute_ct_image_folder_fn(const char *path, struct atl_arena *arena);
+
 /*
- * Reduces an image's configuration to one line for compute_ct_image_apply(), in the arena. passwd and group
- * are the image's files, which resolve the name of its user. Returns NULL and sets ATL_E_INVALID for an
- * unknown name.
+ * Reduces an image's configuration to one line for the next two functions, in the arena, and creates its
+ * working folder and the folders of its volumes. passwd and group are the image's files. Returns NULL and
+ * sets ATL_E_INVALID if they lack its user.
  */
-const char *compute_ct_image_settings(const char *config, const char *passwd, const char *group,
+const char *compute_ct_image_settings(const struct compute_ct_image *image, const char *passwd,
+                                      const char *group, compute_ct_image_folder_fn *make_folder,
                                       struct atl_arena *arena, struct atl_error *err);
 
 /*
- * Adds the image's command, environment, user, working folder and stop signal to a new container. The
- * container's own settings take precedence. Errors: ATL_E_INVALID a value cannot be stored.
+ * Replaces the settings `oci` and `oci-*`. archive names an image that does not know its reference.
+ * Errors: ATL_E_INVALID a value cannot be stored.
  */
-enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *settings, struct atl_error *err);
+enum atl_code compute_ct_image_apply(Atoll__Lxc__V1__Config *config, const char *settings,
+                                     const char *archive, struct atl_arena *arena, struct atl_error *err);
+
+/*
+ * Adds a mount point with `volume` (STORAGE:SIZE) for each volume of the image that is on no mount point yet.
+ * pending may be NULL. Errors: ATL_E_INVALID, ATL_E_LIMIT.
+ */
+enum atl_code compute_ct_image_add_volumes(Atoll__Lxc__V1__Config *config,
+                                           const Atoll__Lxc__V1__Config *pending, const char *settings,
+                                           const char *volume, struct atl_arena *arena,
+                                           struct atl_error *err);
 
 #endif

@@ -81,6 +81,10 @@ void compute_ct_needs(struct compute_needs *needs)
     /* An administrator may use these two to confine the guest, so their removal needs the privilege too. */
     if (compute_needs_differs(needs, "hookscript"))
         compute_needs_host(needs, "hookscript", "a hook script");
+    /* The node pulls the image by itself, without the privileges of a user. */
+    if (config->update_schedule != NULL &&
+        (compute_needs_differs(needs, "update-schedule") || compute_needs_differs(needs, "oci")))
+        compute_needs_host(needs, "update-schedule", "a schedule for updates");
     if (strcmp(raw_text(difference->raw_before, needs->arena),
                raw_text(difference->raw_after, needs->arena)) != 0)
         compute_needs_host(needs, NULL, "lxc.* settings");

@@ -209,3 +209,19 @@ const Atoll__Lxc__V1__MpSlot *const *compute_ct_order_mounts(const Atoll__Lxc__V
     order[count] = NULL;
     return order;
 }
+
+bool compute_ct_path_covers(const char *folder, const char *path)
+{
+    const size_t length = strlen(folder);
+    return strncmp(path, folder, length) == 0 && (path[length] == '\0' || path[length] == '/');
+}
+
+char *compute_ct_volume_request(const char *storage, uint64_t bytes, struct atl_arena *arena)
+{
+    if (bytes == 0)
+        return atl_arena_format(arena, "%s:0", storage);
+    const uint64_t mib = (bytes - 1) / (1 << 20) + 1;
+    /* The fraction is rounded down; the allocation rounds up to the same MiB. */
+    return atl_arena_format(arena, "%s:%" PRIu64 ".%04" PRIu64, storage, mib / 1024,
+                            mib % 1024 * 10000 / 1024);
+}

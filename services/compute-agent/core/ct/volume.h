@@ -22,6 +22,9 @@ enum compute_ct_volume_kind compute_ct_volume_kind(const char *volume);
 enum atl_code compute_ct_volume_new(const char *volume, const char *field, struct atl_arena *arena,
                                     const char **ret_store, uint64_t *ret_bytes, struct atl_error *err);
 
+/* The inverse: returns "STORE:SIZE". */
+char *compute_ct_volume_request(const char *storage, uint64_t bytes, struct atl_arena *arena);
+
 /* The store of a volume id ("local"), or NULL. */
 const char *compute_ct_volume_store(const char *volume, struct atl_arena *arena);
 
@@ -56,5 +59,8 @@ const Atoll__Lxc__V1__MpSlot *const *compute_ct_order_mounts(const Atoll__Lxc__V
 constexpr int COMPUTE_MAC_TEXT = 18;
 /* Generates "BC:24:11:xx:xx:xx" from random bytes. A prefix of up to three bytes replaces the default. */
 void compute_mac_text(const char *prefix, const uint8_t random[6], char ret_mac[COMPUTE_MAC_TEXT]);
+
+/* True if `path` is the folder or lies below it. Both are tidy. */
+bool compute_ct_path_covers(const char *folder, const char *path);
 
 #endif

@@ -43,7 +43,8 @@ static void describe_revert(const struct compute_reverts *reverts, const char *n
     const char *before = reverted_value(&reverts->before, name);
     const char *after = reverted_value(&reverts->after, name);
     if (reverts->is_from_template && after == NULL &&
-        (strcmp(name, "ostype") == 0 || strcmp(name, "entrypoint") == 0 || strcmp(name, "env") == 0))
+        (strcmp(name, "ostype") == 0 || strcmp(name, "entrypoint") == 0 || strcmp(name, "env") == 0 ||
+         atl_text_begins(name, "oci")))
         after = "what the image decides";
     const bool is_disk =
         compute_is_disk_name(name) || strcmp(name, "rootfs") == 0 || atl_text_begins(name, "mp");

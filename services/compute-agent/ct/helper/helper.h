@@ -65,6 +65,8 @@ enum atl_code compute_ct_sandbox_run_for_backup(const char *root, const Atoll__L
                                                 struct atl_error *err);
 
 bool compute_ct_file_exists(const char *path);
+/* Creates a folder with its parents. Returns its path without links, or NULL. Call it inside the sandbox. */
+const char *compute_ct_make_folder(const char *path, struct atl_arena *arena);
 
 /* True if the guest has .pve-ignore.NAME beside the file NAME. Call it inside the sandbox. */
 bool compute_ct_file_is_ignored(const char *path);

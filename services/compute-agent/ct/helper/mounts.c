@@ -182,6 +182,18 @@ static enum atl_code inherit_attributes(const char *folder, const Atoll__Lxc__V1
     return mount_->inherits_files ? inherit_files(covered, mount_, target, err) : ATL_OK;
 }
 
+/* No user of the container could change or remove this folder, and databases refuse it. e2fsck makes a new
+ * one. */
+static void remove_foreign_lost_found(const Atoll__Lxc__V1__Mount *mount_, const char *target,
+                                      uint32_t root_id)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/lost+found", target);
+    struct stat info;
+    if (strcmp(mount_->slot, "rootfs") != 0 && (root_id != 0 || mount_->inherits_files) &&
+        mount_->uid_map == NULL && lstat(path, &info) == 0 && info.st_uid == 0)
+        (void)rmdir(path); /* only if it is empty */
+}
+
 static enum atl_code mount_volume(const Atoll__Lxc__V1__Mount *mount_, const char *target,
                                   const Atoll__Lxc__V1__IdMap *map, struct atl_error *err)
 {
@@ -194,6 +206,8 @@ static enum atl_code mount_volume(const Atoll__Lxc__V1__Mount *mount_, const cha
         ATL_TRY(mount_image(mount_, target, err));
     else
         ATL_TRY(mount_folder(mount_, target, err));
+    if (is_image)
+        remove_foreign_lost_found(mount_, target, root_id);
     if (mount_->format && !is_image && map != NULL && chown(target, root_id, root_id) != 0)
         return atl_fail(err, ATL_E_IO, NULL,
                         "cannot change the owner of '%s' to the container's root user: %s", mount_->source,

@@ -57,6 +57,17 @@ bool compute_ct_file_exists(const char *path)
     return access(path, F_OK) == 0;
 }
 
+const char *compute_ct_make_folder(const char *path, struct atl_arena *arena)
+{
+    struct stat info;
+    for (size_t length = 1; length <= strlen(path); length++)
+        if (path[length] == '/' || path[length] == '\0')
+            (void)mkdir(atl_arena_strndup(arena, path, length), 0755); /* most of them exist */
+    ATL_FREE_AT_EXIT char *real = realpath(path, NULL);
+    return real != NULL && stat(real, &info) == 0 && S_ISDIR(info.st_mode) ? atl_arena_strdup(arena, real)
+                                                                           : NULL;
+}
+
 /* Creates root's home folder if it is missing. A real error fails the write of the file. */
 static void move_to_home(struct compute_ct_file *file, struct atl_arena *arena)
 {

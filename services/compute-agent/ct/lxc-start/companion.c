@@ -1,12 +1,14 @@
 /* Forks the processes that serve a container while it runs; see start.h. */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "core/ct/stat.h"
 #include "ct/lxc-start/start.h"
 
 constexpr int START_FD = COMPUTE_CT_COMPANION_FD + 1;
@@ -25,16 +27,28 @@ static bool arrange_fds(int start_fd, int keep_fd)
            syscall(SYS_close_range, START_FD + 1U, ~0U, 0) == 0;
 }
 
+static pid_t await_monitor(const Atoll__Lxc__V1__StartSpec *spec)
+{
+    constexpr int PERIOD_MS = 2;
+    struct compute_ct_run run;
+    pid_t monitor = 0;
+    while (compute_ct_awaits_address(spec) &&
+           poll(&(struct pollfd){.fd = START_FD, .events = POLLIN}, 1, PERIOD_MS) == 0)
+        if (compute_ct_read_waiting(spec, &run))
+            return run.monitor;
+    return read(START_FD, &monitor, sizeof monitor) == (ssize_t)sizeof monitor ? monitor : 0;
+}
+
 [[noreturn]] static void companion_main(const Atoll__Lxc__V1__StartSpec *spec, compute_ct_companion_fn *fn,
                                         int start_fd, int keep_fd)
 {
-    pid_t monitor = 0;
     if (setsid() < 0 || !arrange_fds(start_fd, keep_fd))
         _exit(1);
     pid_t pid = fork(); /* the starting process does not wait for a grandchild */
     if (pid != 0)
         _exit(pid < 0 ? 1 : 0);
-    if (read(START_FD, &monitor, sizeof monitor) != (ssize_t)sizeof monitor || monitor <= 0)
+    const pid_t monitor = await_monitor(spec);
+    if (monitor <= 0)
         _exit(0);
     (void)close(START_FD); /* only read */
     int monitor_fd = (int)syscall(SYS_pidfd_open, monitor, 0);

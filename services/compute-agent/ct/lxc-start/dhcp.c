@@ -138,7 +138,7 @@ static void serve_container(const Atoll__Lxc__V1__StartSpec *spec, int monitor_f
     if (container == NULL)
         return;
     do {
-        pid_t init = container->init_pid(container);
+        pid_t init = compute_ct_find_init(spec, container);
         ATL_CLOSE_AT_EXIT int init_fd = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
         if (init_fd >= 0 && poll(&monitor, 1, 0) == 0) /* otherwise init belongs to a later start */
             run_clients(spec, init_fd, monitor_fd);

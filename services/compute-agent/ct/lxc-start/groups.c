@@ -38,6 +38,8 @@ int setresuid(uid_t ruid, uid_t euid, uid_t suid)
     memcpy(&of_libc, &symbol, sizeof of_libc);
 
     const bool init_leaves_root = getpid() == 1 && euid != 0;
+    if (init_leaves_root && isatty(STDOUT_FILENO)) /* programs open /dev/stdout by its name */
+        (void)!fchown(STDOUT_FILENO, euid, (gid_t)-1);
     if (init_leaves_root && init_group_count > 0 && setgroups(init_group_count, init_groups) != 0)
         return -1;
     return of_libc(ruid, euid, suid);

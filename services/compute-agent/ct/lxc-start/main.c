@@ -8,8 +8,9 @@
  * With `--task` (common/task/task.h) the program is the task worker itself and reads the task's spec, which
  * saves one exec per start.
  *
- * liblxc runs it with `--stopped FOLDER` when the container has stopped. `--hotplug SPEC_FILE` changes a
- * running container. `--accepts KEY VALUE` exits with 0 if liblxc takes this setting.
+ * liblxc runs it with `--addresses` before an application, and with `--stopped FOLDER` when the container has
+ * stopped. `--hotplug SPEC_FILE` changes a running container. `--accepts KEY VALUE` exits with 0 if liblxc
+ * takes this setting.
  *
  * Writes FOLDER/run ("init PID START\nmonitor PID START\n") and prints the same text. On failure, prints one
  * line on stderr and exits with 1.
@@ -30,6 +31,7 @@
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "pure/base/arena.h"
 
 struct setup_args {
@@ -111,6 +113,8 @@ static enum atl_code start_with_liblxc(const Atoll__Lxc__V1__StartSpec *spec, pi
         return ATL_E_STATE;
     }
     compute_ct_add_extras(spec, container);
+    compute_ct_add_address_hook(spec, container);
+    compute_ct_record_output(spec, container);
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char **arguments = atl_arena_array(&arena, char *, spec->n_argument + 1);
     for (size_t i = 0; i < spec->n_argument; i++)
@@ -127,9 +131,15 @@ static enum atl_code start_with_liblxc(const Atoll__Lxc__V1__StartSpec *spec, pi
     }
     *ret_init = container->init_pid(container);
     (void)lxc_container_put(container); /* the monitor has its own reference */
-    if (*ret_init <= 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "container '%s' exited right after its start", spec->name);
     return ATL_OK;
+}
+
+static enum atl_code announce_run(const Atoll__Lxc__V1__StartSpec *spec, pid_t init, pid_t *ret_monitor,
+                                  struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/run", spec->folder);
+    const enum atl_code code = init > 0 ? compute_ct_run_file(path, init, ret_monitor, err) : ATL_E_STATE;
+    return code == ATL_E_STATE ? compute_ct_fail_ended(spec, err) : code;
 }
 
 enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err)
@@ -139,6 +149,7 @@ enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, 
     pid_t plugger = 0;
     ATL_CLOSE_AT_EXIT int mknod_fd = -1;
     ATL_CLOSE_AT_EXIT int dhcp_fd = -1;
+    ATL_CLOSE_AT_EXIT int health_fd = -1;
     for (size_t i = 0; i < spec->n_cgroup; i++)
         compute_ct_cgroup_remove(spec->cgroup[i]);
     const pid_t warmer = compute_ct_warm_cgroups();
@@ -146,18 +157,23 @@ enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, 
     if (code == ATL_OK)
         code = compute_ct_dhcp_fork(spec, &dhcp_fd, err);
     if (code == ATL_OK)
+        code = compute_ct_health_fork(spec, &health_fd, err);
+    if (code == ATL_OK)
         code = prepare_root(spec, err);
+    if (code == ATL_OK)
+        code = compute_ct_prepare_process(spec, err);
     if (code == ATL_OK) /* its program loads while liblxc sets the container up */
         code = compute_ct_ports_begin(spec, &plugger, err);
     if (code == ATL_OK)
         code = start_with_liblxc(spec, &init, err);
     if (code == ATL_OK)
-        code = compute_ct_run_file(spec->folder, init, &monitor, err);
+        code = announce_run(spec, init, &monitor, err);
     compute_ct_companion_release(mknod_fd, monitor);
     compute_ct_companion_release(dhcp_fd, monitor);
+    compute_ct_companion_release(health_fd, monitor);
     compute_ct_end_child(plugger);
     compute_ct_end_child(warmer);
-    return code;
+    return code == ATL_OK && !compute_ct_survives(spec, init) ? compute_ct_fail_ended(spec, err) : code;
 }
 
 static enum atl_code start_from_file(const char *path, struct atl_error *err)
@@ -168,6 +184,8 @@ static enum atl_code start_from_file(const char *path, struct atl_error *err)
         bytes != NULL ? atoll__lxc__v1__start_spec__unpack(NULL, size, bytes) : NULL;
     if (spec == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid start specification", path);
+    ATL_CLOSE_AT_EXIT int folder = open(spec->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    (void)atl_lock_try(folder, ATL_LOCK_SHARED); /* see compute_ct_await_starter() */
     enum atl_code code = compute_ct_start_container(spec, err);
     atoll__lxc__v1__start_spec__free_unpacked(spec, NULL);
     return code;
@@ -209,7 +227,7 @@ static void pass_hooked_task_to_agent(char **argv)
     Atoll__Lxc__V1__TaskSpec *spec =
         bytes != NULL ? atoll__lxc__v1__task_spec__unpack(NULL, size, bytes) : NULL;
     const char *slash = strrchr(argv[0], '/');
-    if (spec != NULL && (spec->hookscript != NULL || spec->adopts) && slash != NULL) {
+    if (spec != NULL && (spec->hookscript != NULL || spec->adopts || spec->awaits_update) && slash != NULL) {
         ATL_FREE_AT_EXIT char *agent =
             atl_format("%.*s/atoll-compute-agent", (int)(slash - argv[0]), argv[0]);
         (void)execv(agent, argv); /* after a failure, the task reports it */
@@ -228,6 +246,8 @@ int main(int argc, char **argv)
     }
     if (argc == 3 && strcmp(argv[1], "--dhcp6") == 0)
         compute_ct_dhcp6_main(argv[2]);
+    if (argc >= 5 && strcmp(argv[1], "--addresses") == 0)
+        return compute_ct_addresses_main(argv[2], argv[3], argv[4]);
     if (argc >= 3 && strcmp(argv[1], "--stopped") == 0)
         return compute_ct_may_reboot(argv[2]) ? 0 : 1;
     if (argc == 4 && strcmp(argv[1], "--accepts") == 0)

@@ -12,8 +12,9 @@
 
 #include "ct/helper/helper.h"
 #include "io/fs.h"
+#include "io/wait.h"
 
-static void remove_tree(const char *path, unsigned int depth)
+static void remove_tree(const char *path, unsigned int depth, struct atl_wait *wait)
 {
     DIR *folder = depth < 8 ? opendir(path) : NULL;
     if (folder == NULL)
@@ -22,10 +23,11 @@ static void remove_tree(const char *path, unsigned int depth)
         if (entry->d_type != DT_DIR || entry->d_name[0] == '.')
             continue;
         ATL_FREE_AT_EXIT char *below = atl_format("%s/%s", path, entry->d_name);
-        remove_tree(below, depth + 1);
+        remove_tree(below, depth + 1, wait);
     }
     (void)closedir(folder); /* read-only */
-    (void)rmdir(path);      /* fails while the cgroup has processes */
+    while (rmdir(path) != 0 && errno == EBUSY && atl_wait_pause(wait)) {
+    }
 }
 
 void compute_ct_cgroup_remove(const char *name)
@@ -35,11 +37,13 @@ void compute_ct_cgroup_remove(const char *name)
         return;
     char text[4096];
     struct mntent entry;
+    struct atl_wait wait =
+        atl_wait_begin(3 * ATL_SECOND, 20 * ATL_MS); /* a health check may still be ending */
     while (getmntent_r(mounts, &entry, text, sizeof text) != NULL) {
         if (strcmp(entry.mnt_type, "cgroup") != 0 && strcmp(entry.mnt_type, "cgroup2") != 0)
             continue;
         ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", entry.mnt_dir, name);
-        remove_tree(path, 0);
+        remove_tree(path, 0, &wait);
     }
     (void)endmntent(mounts); /* read-only */
 }
@@ -61,7 +65,7 @@ static bool read_process_stat(pid_t pid, pid_t *ret_parent, unsigned long long *
            (*ret_parent = parent) > 0;
 }
 
-enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_monitor, struct atl_error *err)
+enum atl_code compute_ct_run_file(const char *path, pid_t init, pid_t *ret_monitor, struct atl_error *err)
 {
     pid_t monitor = 0;
     pid_t above = 0;
@@ -72,7 +76,6 @@ enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_mon
         return atl_fail(err, ATL_E_STATE, NULL, "the container exited right after its start");
     ATL_FREE_AT_EXIT char *text =
         atl_format("init %d %llu\nmonitor %d %llu\n", (int)init, init_start, (int)monitor, monitor_start);
-    ATL_FREE_AT_EXIT char *path = atl_format("%s/run", folder);
     const struct atl_fs_replace_options options = {.mode = 0666};
     ATL_TRY(atl_fs_replace(path, text, strlen(text), &options, err));
     *ret_monitor = monitor;

@@ -26,8 +26,8 @@ pid_t compute_ct_warm_cgroups(void);
 struct lxc_container;
 enum atl_code compute_ct_read_init_groups(struct lxc_container *container, struct atl_error *err);
 
-/* Writes FOLDER/run in one step and prints it. Errors: ATL_E_STATE the container has ended; ATL_E_IO. */
-enum atl_code compute_ct_run_file(const char *folder, pid_t init, pid_t *ret_monitor, struct atl_error *err);
+/* Writes a run file in one step and prints it. Errors: ATL_E_STATE the container has ended; ATL_E_IO. */
+enum atl_code compute_ct_run_file(const char *path, pid_t init, pid_t *ret_monitor, struct atl_error *err);
 
 /*
  * A companion is a process that serves one container until its monitor exits. Fork it before the volumes are
@@ -46,6 +46,33 @@ void compute_ct_companion_release(int fd, pid_t monitor);
 enum atl_code compute_ct_mknod_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
                                     struct atl_error *err);
 enum atl_code compute_ct_dhcp_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd, struct atl_error *err);
+
+enum atl_code compute_ct_health_fork(const Atoll__Lxc__V1__StartSpec *spec, int *ret_fd,
+                                     struct atl_error *err);
+
+/* --- process 1 (process.c, end.c) --- */
+
+/* Creates the working folder, and adds the user to FOLDER/config. Call it after the volumes are mounted. */
+enum atl_code compute_ct_prepare_process(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err);
+
+/*
+ * An application with DHCP waits in liblxc's last hook until it has its addresses. The monitor answers nobody
+ * yet, so the hook names the processes in a file, which also releases the companions.
+ */
+struct compute_ct_run;
+bool compute_ct_awaits_address(const Atoll__Lxc__V1__StartSpec *spec);
+void compute_ct_add_address_hook(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container);
+int compute_ct_addresses_main(const char *folder, const char *log_folder, char *interfaces);
+bool compute_ct_read_waiting(const Atoll__Lxc__V1__StartSpec *spec, struct compute_ct_run *ret_run);
+/* Returns the id of process 1, or at most 0 if there is none. */
+pid_t compute_ct_find_init(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container);
+
+/* Makes the monitor write the log and record the end. spec must live as long as the monitor. */
+void compute_ct_record_output(const Atoll__Lxc__V1__StartSpec *spec, struct lxc_container *container);
+/* Waits until an application has become idle, for at most 3 s, or for the spec's probation. */
+bool compute_ct_survives(const Atoll__Lxc__V1__StartSpec *spec, pid_t init);
+/* Waits for the monitor of a container that has ended, and fails with its exit code. */
+enum atl_code compute_ct_fail_ended(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err);
 
 /* The whole life of the DHCPv6 client of an interface in this network namespace. */
 [[noreturn]] void compute_ct_dhcp6_main(const char *interface);

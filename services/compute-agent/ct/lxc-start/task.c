@@ -14,6 +14,7 @@
 
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
+#include "drivers/guest_log.h"
 #include "drivers/lxc.h"
 
 /* The container's monitor would inherit the worker's signal settings. */
@@ -114,10 +115,15 @@ static enum atl_code lock_and_start(struct atl_task *task, const Atoll__Lxc__V1_
                                            .seccomp = spec->seccomp.data,
                                            .seccomp_size = spec->seccomp.len};
     enum atl_code code = compute_ct_start_files(&host, spec->vmid, &texts, err);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *log_folder = spec->start->process != NULL ? spec->start->log_folder : NULL;
+    char *cursor = log_folder != NULL ? compute_log_end(log_folder, &arena) : NULL;
     if (code == ATL_OK)
         code = start_in_child(spec->start, err);
     if (code == ATL_OK)
         compute_ct_ports_log(task, spec->start);
+    else if (log_folder != NULL)
+        compute_log_show(task, log_folder, cursor);
     if (spec->start->debug)
         copy_log(task, spec->start->folder);
     return code;

@@ -193,5 +193,5 @@ const char *compute_ct_extract_image(struct compute_ct_unpack *unpack, struct at
     size_t size = 0;
     ATL_FREE_AT_EXIT char *passwd = compute_ct_file_read("/etc/passwd", COMPUTE_CT_FILE_BYTES, &size);
     ATL_FREE_AT_EXIT char *group = compute_ct_file_read("/etc/group", COMPUTE_CT_FILE_BYTES, &size);
-    return compute_ct_image_settings(image.config, passwd ?: "", group ?: "", arena, err);
+    return compute_ct_image_settings(&image, passwd ?: "", group ?: "", compute_ct_make_folder, arena, err);
 }
