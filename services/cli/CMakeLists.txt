@@ -7,7 +7,7 @@ atl_core(cli_core core/ceph.c core/commands.c core/args.c core/complete.c core/f
   LIBS atl_identity atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
-add_executable(atoll main.c backup.c doctor.c
+add_executable(atoll main.c application.c backup.c doctor.c
   ceph.c certificate.c channel.c console.c download.c events.c exec.c
   import.c input.c journal.c live.c local.c nodes.c pages.c remote.c run.c
   keygen.c steps.c store.c upload.c container.c copy.c import_machine.c launch.c root.c vm.c

@@ -346,4 +346,16 @@ enum atl_code cli_preview_bind(struct cli_args *args, const struct cli_transport
 /* Returns only those errors. */
 enum atl_code cli_preview_check(const char *json, struct atl_error *err);
 
+/* --- applications (application.c, input.c) --- */
+
+bool cli_log_handles(const struct cli_args *args);
+enum atl_code cli_log_run(struct cli_args *args, const struct cli_transport *transport,
+                          struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err);
+/* Reduces a list of guests to the outdated applications. Warns of each that it cannot check, and counts
+ * those. */
+size_t cli_keep_outdated(const struct cli_transport *transport, struct atl_buf *json);
+/* Joins all --env-file and --env into one parameter. In `atoll set`, they then change only their variables.
+ */
+enum atl_code cli_variables_read(struct cli_args *args, struct atl_arena *arena, struct atl_error *err);
+
 #endif

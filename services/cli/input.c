@@ -201,6 +201,55 @@ enum atl_code cli_params_read(struct cli_args *args, struct atl_arena *arena, st
     return ATL_OK;
 }
 
+static enum atl_code read_variables(struct atl_param *param, struct atl_arena *arena, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
+    const char *path = param->value + (param->value[0] == '@');
+    struct atl_warnings warnings = {.arena = arena, .file = cli_input_name(path)};
+    ATL_TRY(cli_input_read(path, &bytes, err));
+    return set_parsed_value(param, cli_text_variables(bytes.data, bytes.length, &warnings), &warnings, err);
+}
+
+enum atl_code cli_variables_read(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
+{
+    const struct cli_command *command = args->ct_command ?: args->command;
+    ATL_BUF_AT_EXIT struct atl_buf of_files = {0};
+    ATL_BUF_AT_EXIT struct atl_buf given = {0};
+    bool clears = false;
+    size_t kept = 0;
+    for (size_t i = 0; cli_takes_variables(command) && i < args->count; i++) {
+        struct atl_param param = args->params[i];
+        const bool is_env = strcmp(param.name, "env") == 0;
+        const bool is_file = strcmp(param.name, "env-file") == 0 || (is_env && args->reads_text[i]);
+        if (is_file)
+            ATL_TRY(read_variables(&param, arena, err));
+        if (!is_env && !is_file) {
+            args->reads_text[kept] = args->reads_text[i];
+            args->params[kept++] = param;
+        } else if (param.value[0] == '\0') {
+            clears = clears || !is_file;
+        } else if (param.value[strcspn(param.value, "= ")] != '=') {
+            return atl_fail(err, ATL_E_INVALID, "env", "--env must be NAME=VALUE");
+        } else {
+            atl_buf_printf(is_file ? &of_files : &given, "\\0%s", param.value);
+        }
+    }
+    if (!cli_takes_variables(command) || kept == args->count)
+        return ATL_OK;
+
+    for (; args->count > kept; args->count--)
+        args->reads_text[args->count - 1] = false;
+    const char *all =
+        atl_arena_format(arena, "%s%s", of_files.data ?: "", given.data ?: ""); /* the last one counts */
+    if (all[0] == '\0')
+        return clears ? cli_args_add(args, "env", "", err) : ATL_OK;
+    const bool merges = !args->is_link && !atl_text_is(args->noun, "api") && !clears &&
+                        cli_command_field(command, "merge-env") != NULL &&
+                        cli_args_value(args, "merge-env") == NULL;
+    ATL_TRY(cli_args_add(args, "env", all + 2, err));
+    return merges ? cli_args_add(args, "merge-env", "1", err) : ATL_OK;
+}
+
 enum atl_code cli_token_read(const struct cli_args *args, char **ret_token, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

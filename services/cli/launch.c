@@ -11,6 +11,7 @@
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "atoll/kubernetes/v1/kubernetes.atl.h"
+#include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "io/random.h"
@@ -34,6 +35,7 @@ struct launch {
     const char *vmid;
     const char *address;
     const char *user;
+    bool is_application;
 };
 
 static enum atl_code call(const struct launch *launch, const struct atl_rpc *rpc,
@@ -179,10 +181,13 @@ static void read_user(struct launch *launch)
     const struct atl_param params[] = {{"node", cli_args_value(launch->args, "node")},
                                        {"vmid", launch->vmid}};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    const bool is_known =
+        call(launch, launch->is_vm ? &atl_rpc_qemu_v1_Qemu_GetConfig : &atl_rpc_lxc_v1_Lxc_GetConfig, params,
+             ATL_COUNT(params), &json, &(struct atl_error){0}) == ATL_OK;
+    launch->is_application = is_known && cli_json_text(json.data, "oci", launch->arena) != NULL;
     if (!launch->is_vm)
         launch->user = "root";
-    else if (call(launch, &atl_rpc_qemu_v1_Qemu_GetConfig, params, ATL_COUNT(params), &json,
-                  &(struct atl_error){0}) == ATL_OK)
+    else if (is_known)
         launch->user = cli_json_text(json.data, "ciuser", launch->arena);
 }
 
@@ -204,7 +209,9 @@ static void print_login(const struct launch *launch, bool has_waited)
     else if (has_waited)
         (void)printf("Its address is not known yet. 'atoll list' shows it later.\n");
     if (!launch->is_vm) {
-        (void)printf("Log in with:\n  atoll shell %s\n", launch->vmid);
+        (void)printf(launch->is_application ? "See its output with:\n  atoll logs %s\n"
+                                            : "Log in with:\n  atoll shell %s\n",
+                     launch->vmid);
         return;
     }
     if (!launch->has_cloudinit) {

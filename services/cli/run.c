@@ -288,6 +288,18 @@ static enum atl_code run_preview(struct cli_args *args, const struct cli_transpo
     return cli_preview_print(args, json.data, err);
 }
 
+static enum atl_code list_outdated(struct cli_args *args, const struct cli_transport *transport,
+                                   struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    ATL_TRY(call_command(args, transport, arena, &json, errors, err));
+    const size_t unknown = cli_keep_outdated(transport, &json);
+    ATL_TRY(print_view(args, transport, json.data, err));
+    return unknown == 0
+               ? ATL_OK
+               : atl_fail(err, ATL_E_STATE, NULL, "%zu of the containers could not be checked", unknown);
+}
+
 static enum atl_code list_children(struct cli_args *args, const struct cli_transport *transport,
                                    const struct cli_commands *commands, struct atl_arena *arena,
                                    struct atl_errors *errors, struct atl_error *err)
@@ -340,6 +352,10 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
         code = cli_console_run(args, transport, arena, &errors, &err);
     else if (cli_is_launch(args->command->rpc) && strcmp(args->noun, "api") != 0)
         code = cli_launch_run(args, transport, arena, &errors, &err);
+    else if (args->only_outdated)
+        code = list_outdated(args, transport, arena, &errors, &err);
+    else if (cli_log_handles(args))
+        code = cli_log_run(args, transport, arena, &errors, &err);
     else if (cli_journal_handles(args))
         code = cli_journal_run(args, transport, arena, &errors, &err);
     else if (form == CLI_FORM_EXEC)
@@ -366,7 +382,9 @@ int cli_run(struct cli_args *args, const struct cli_commands *commands, struct a
     struct cli_transport transport = {0};
     if (args->command != NULL && args->command->rpc == &atl_rpc_node_v1_Doctor_Check)
         return cli_doctor_run(args, arena);
-    enum atl_code code = cli_open(args, &transport, &err);
+    enum atl_code code = cli_variables_read(args, arena, &err);
+    if (code == ATL_OK)
+        code = cli_open(args, &transport, &err);
     if (code != ATL_OK)
         return cli_report_error(&err, &errors);
     int exit_code = 0;

@@ -184,6 +184,8 @@ void cli_warn_of_line(const char *line, void *)
 {
     if (atl_log_line_read(line, &line) == ATL_LINE_WARNING)
         cli_warn(line);
+    else if (atl_text_begins(line, "| ")) /* the output of a guest that has failed */
+        (void)fprintf(stderr, "%s\n", line);
 }
 
 enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid, struct atl_error *err)

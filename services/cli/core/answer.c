@@ -52,6 +52,20 @@ static bool add_box(const struct cli_args *args, const char *json, const struct 
     return true;
 }
 
+/* JSON separates the variables of `env` by NUL. Texts for people show \0, as the file does. */
+static const char *show_separators(const char *json, struct atl_buf *shown)
+{
+    if (strstr(json, "\\u0000") == NULL)
+        return json;
+    for (const char *at = json; *at != '\0';) {
+        const char *rest = atl_text_after(at, "\\u0000");
+        const size_t length = at[0] == '\\' && at[1] != '\0' ? 2 : 1;
+        atl_buf_add(shown, rest != NULL ? "\\\\0" : at, rest != NULL ? 3 : length);
+        at = rest ?: at + length;
+    }
+    return shown->data;
+}
+
 /* A link such as qm prints the format of the original tool, in a pipe too. */
 enum atl_code cli_answer_text(const struct cli_args *args, const char *json, bool is_terminal,
                               struct cli_table_options options, struct atl_buf *out, struct atl_error *err)
@@ -60,6 +74,11 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
     const bool is_auto = args->output == CLI_OUTPUT_AUTO;
     if (cli_link_flag(args, "quiet", false) || cli_link_flag(args, "silent", false))
         return ATL_OK;
+    ATL_BUF_AT_EXIT struct atl_buf shown = {0};
+    const bool is_text = args->output == CLI_OUTPUT_TABLE || args->output == CLI_OUTPUT_YAML ||
+                         (is_auto && (is_terminal || args->is_link));
+    if (is_text && args->command != NULL && atl_message_field(args->command->rpc->output, "env") != NULL)
+        json = show_separators(json, &shown);
     options.has_no_header = cli_link_flag(args, "noheader", args->view.has_no_header);
     options.has_no_border = cli_link_flag(args, "noborder", false);
     options.has_plain_numbers = !cli_link_flag(args, "human-readable", true);

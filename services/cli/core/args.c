@@ -76,6 +76,10 @@ static bool read_flag(struct reader *r, const char *name)
         r->args->view.has_no_header = true;
     else if (strcmp(name, "yes") == 0 && cli_takes_guests(r->args))
         r->args->is_confirmed = true;
+    else if (strcmp(name, "outdated") == 0 && cli_lists_guests(r->args))
+        r->args->only_outdated = true;
+    else if (strcmp(name, "follow") == 0 && cli_reads_log(r->args->command))
+        r->args->follows = true;
     else
         return false;
     return true;
@@ -303,6 +307,11 @@ static enum atl_code read_link_option(struct reader *r, const struct cli_link_op
 static enum atl_code read_named_option(struct reader *r, const char *name, const char *inline_value)
 {
     size_t offset = 0;
+    if (strcmp(name, "env-file") == 0 && cli_takes_variables(r->args->ct_command ?: r->args->command)) {
+        const char *path = read_value(r, inline_value); /* cli_variables_read() replaces the parameter */
+        return path != NULL ? add_param(r, name, path)
+                            : atl_fail(r->err, ATL_E_INVALID, name, "--%s needs a value", name);
+    }
     if (find_own_option(r, name, &offset)) {
         const char *value = read_value(r, inline_value);
         if (value == NULL)
@@ -667,6 +676,8 @@ static enum atl_code read_next(struct reader *r, const char *word)
         return read_named_option(r, "output", word[2] == '\0' ? NULL : word + 2 + (word[2] == '='));
     if (strcmp(word, "-r") == 0 && cli_copies_files(r->args))
         return read_option(r, "recursive=1");
+    if (strcmp(word, "-f") == 0 && cli_reads_log(r->args->command))
+        return read_option(r, "follow");
     if (strcmp(word, "-y") == 0 && cli_takes_guests(r->args))
         return read_option(r, "yes");
     if (word[0] == '-' && word[1] != '-' && (cli_takes_guests(r->args) || cli_lists_guests(r->args)))

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
+#include "atoll/guest/v1/application.atl.h"
 #include "pure/base/array.h"
 #include "pure/base/text.h"
 #include "pure/codec/preview.h"
@@ -137,7 +138,8 @@ const struct cli_command *cli_commands_find_synonym(const struct cli_commands *c
     /* The first row that gives a command wins. */
     static const char *const synonyms[][2] = {{"ls", "list"},     {"rm", "delete"},     {"show", "status"},
                                               {"show", "config"}, {"info", "status"},   {"restart", "reboot"},
-                                              {"shell", "enter"}, {"shell", "console"}, {"cp", "copy"}};
+                                              {"shell", "enter"}, {"shell", "console"}, {"cp", "copy"},
+                                              {"logs", "log"}};
     const char *space = strrchr(verb, ' ');
     const char *last = space != NULL ? space + 1 : verb;
     const bool is_guest = atl_text_is(full_noun(noun), "qemu") || atl_text_is(full_noun(noun), "lxc");
@@ -353,6 +355,16 @@ const struct atl_field **cli_option_fields(const struct atl_rpc *rpc, struct atl
     return fields;
 }
 
+bool cli_takes_variables(const struct cli_command *command)
+{
+    return command != NULL && cli_command_field(command, "oci-env") != NULL;
+}
+
+bool cli_reads_log(const struct cli_command *command)
+{
+    return command != NULL && command->rpc->input == &atl_msg_guest_v1_LogRequest;
+}
+
 const struct cli_file_option *cli_file_options(const struct cli_command *command)
 {
     static const struct cli_file_option none[] = {{0}};
@@ -364,5 +376,9 @@ const struct cli_file_option *cli_file_options(const struct cli_command *command
          "FILE_secret.",
          offsetof(struct cli_args, save_cert)},
         {0}};
+    static const struct cli_file_option of_settings[] = {
+        {"env-file", "Reads variables from a file with lines of NAME=VALUE.", SIZE_MAX}, {0}};
+    if (cli_takes_variables(command))
+        return of_settings;
     return command != NULL && command->rpc == &atl_rpc_events_v1_Events_Authorize ? of_authorize : none;
 }

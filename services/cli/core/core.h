@@ -76,6 +76,9 @@ struct cli_file_option {
 
 /* Returns such options of a command, which may be NULL. A NULL name ends the static list. */
 const struct cli_file_option *cli_file_options(const struct cli_command *command);
+/* Both accept NULL. The first is true for the commands with the settings of a container. */
+bool cli_takes_variables(const struct cli_command *command);
+bool cli_reads_log(const struct cli_command *command);
 
 constexpr int CLI_PARAMS_MAX = 512;
 constexpr int CLI_TEXT_MAX = 65536;
@@ -144,7 +147,8 @@ struct cli_args {
     const char *load_cert; /* see cli_file_options() */
     const char *save_cert;
     bool no_follow;
-    bool follows; /* `atoll node journal --follow` */
+    bool follows;       /* --follow of a journal or a log */
+    bool only_outdated; /* `atoll list --outdated` */
     bool help;
     bool help_all;
     bool version;

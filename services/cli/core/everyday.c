@@ -8,7 +8,9 @@
 
 const struct cli_everyday cli_everyday_commands[] = {
     {"list", NULL, "[TEXT]", "Lists the virtual machines and containers, or those with TEXT in their name.",
-     "list --status running --tag prod\nlist --columns name,ip --no-header\nlist --sort -mem -o csv", NULL},
+     "list --status running --tag prod\nlist --columns name,ip --no-header\nlist --sort -mem -o csv\nlist "
+     "--outdated",
+     NULL},
     {.word = "ls"},
     {"start", "vm", "GUEST...", "Starts guests.", "start web db\nstart --tag prod", NULL},
     {"shutdown", "vm", "GUEST...", "Shuts guests down cleanly.", "shutdown web --timeout 60", NULL},
@@ -32,6 +34,11 @@ const struct cli_everyday cli_everyday_commands[] = {
     {"cp", "vm", "[-r] SOURCE DESTINATION",
      "Copies files into or out of a guest. Write its side as GUEST:/PATH.",
      "cp nginx.conf web:/etc/nginx/\ncp -r web:/var/log logs", NULL},
+    {"logs", "ct", "GUEST", "Shows the output of a container, also after a stop.",
+     "logs db\nlogs db --lines 20 --follow", NULL},
+    {"update", "ct", "GUEST",
+     "Gives an application a new image, or runs a command. A failed update takes itself back.",
+     "update db\nupdate db --image postgres:17.6\nupdate files --run 'apt-get -y upgrade'", NULL},
     {"snapshot", "vm", "GUEST... [NAME]",
      "Takes a snapshot of guests. Without a name, it is named after the time.",
      "snapshot web before-upgrade\nsnapshot --tag prod before-upgrade\nsnapshot list web\n"

@@ -5,6 +5,8 @@
 #include <strings.h>
 
 #include "pure/base/buf.h"
+#include "pure/base/nul_list.h"
+#include "pure/base/text.h"
 #include "pure/formats/lines.h"
 #include "pure/formats/ssh_keys.h"
 #include "pure/formats/url.h"
@@ -95,6 +97,65 @@ const char *cli_text_token(const void *bytes, size_t size, struct atl_warnings *
     if (token == NULL)
         atl_warnings_add(warnings, lines.number, NULL, "expected a token: USER@REALM!NAME=SECRET");
     return token;
+}
+
+/* Returns the value without its quotes, in place. NULL: they do not end the line. */
+static char *read_quoted(char *text)
+{
+    const char quote = *text;
+    char *to = text;
+    char *at = text + 1;
+    for (; *at != '\0' && *at != quote; at++) {
+        at += quote == '"' && at[0] == '\\' && at[1] != '\0' && strchr("\"\\$", at[1]) != NULL;
+        *to++ = *at;
+    }
+    if (*at == '\0')
+        return NULL;
+    at += 1 + atl_text_blanks(at + 1);
+    *to = '\0';
+    return *at == '\0' || *at == '#' ? text : NULL;
+}
+
+/* Returns the fault of the line, or NULL. A # directly after the = belongs to the value. */
+static const char *add_variable(char *line, struct atl_buf *list)
+{
+    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-";
+    if (atl_text_begins(line, "export") && atl_text_blanks(line + strlen("export")) > 0)
+        line = atl_text_trim(line + strlen("export"));
+    const size_t length = strspn(line, letters);
+    char *equals = line + length + atl_text_blanks(line + length);
+    if (length == 0 || *equals != '=')
+        return "expected NAME=VALUE";
+    char *value = equals + 1 + atl_text_blanks(equals + 1);
+    if (*value == '"' || *value == '\'') {
+        value = read_quoted(value);
+    } else {
+        (void)atl_text_cut_comment(equals);
+        value = atl_text_trim(equals + 1);
+    }
+    if (value == NULL)
+        return "the quotes must enclose the whole value, and a value has only one line";
+    if (value[atl_nul_list_entry_length(value)] != '\0')
+        return "a value cannot have \\0 before NAME=";
+    atl_buf_printf(list, "%s%.*s=%s", list->length > 0 ? "\\0" : "", (int)length, line, value);
+    return NULL;
+}
+
+const char *cli_text_variables(const void *bytes, size_t size, struct atl_warnings *warnings)
+{
+    ATL_BUF_AT_EXIT struct atl_buf list = {0};
+    struct atl_lines lines;
+    if (atl_lines_init(&lines, bytes, size, warnings->arena, warnings) != ATL_OK)
+        return NULL;
+    for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
+        line = atl_text_trim(line);
+        const char *fault = line[0] != '\0' && line[0] != '#' ? add_variable(line, &list) : NULL;
+        if (fault != NULL) {
+            atl_warnings_add(warnings, lines.number, NULL, "%s", fault);
+            return NULL;
+        }
+    }
+    return atl_arena_strdup(warnings->arena, list.data ?: "");
 }
 
 const char *cli_text_keys(const void *bytes, size_t size, bool url_encode, struct atl_warnings *warnings)

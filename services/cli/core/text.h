@@ -16,6 +16,12 @@ const char *cli_text_password(const void *bytes, size_t size, struct atl_warning
 /* Returns USER@REALM!NAME=SECRET. The file may hold it as a shell variable or as an HTTP header. */
 const char *cli_text_token(const void *bytes, size_t size, struct atl_warnings *warnings);
 
+/*
+ * Returns the variables of a file with lines of NAME=VALUE, as the setting `env` has them. It takes comments,
+ * `export` and quotes, and replaces no $NAME. A file without variables gives "".
+ */
+const char *cli_text_variables(const void *bytes, size_t size, struct atl_warnings *warnings);
+
 /* Returns the public keys, one per line. There must be at least one. */
 const char *cli_text_keys(const void *bytes, size_t size, bool url_encode, struct atl_warnings *warnings);
 

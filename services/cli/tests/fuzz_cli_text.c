@@ -19,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(cli_text_password(data, size, &warnings), &warnings);
     check(cli_text_token(data, size, &warnings), &warnings);
     check(cli_text_keys(data, size, true, &warnings), &warnings);
+    check(cli_text_variables(data, size, &warnings), &warnings);
     const char *text = cli_text_value(data, size, &warnings);
     atl_assert(text != NULL || warnings.count > 0);
     return 0;
