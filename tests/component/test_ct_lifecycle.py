@@ -399,7 +399,7 @@ class Images(Case):
     def test_a_docker_archive_is_read_and_unfit_images_are_refused(self) -> None:
         put_file("local/template/cache/docker.tar", oci.docker_archive(self.layers(), {"Cmd": ["/bin/sh"]}))
         self.create(111, "docker.tar")
-        self.assertEqual(self.config(111)["entrypoint"], "/bin/sh")
+        self.assertEqual(self.config(111)["oci-command"], "/bin/sh")
         plain = oci.docker_archive([{"a": b"original"}], {})
         layout = bytearray(oci.oci_archive([{"a": b"original"}], {}))
         layout[layout.index(b"\x1f\x8b\x08") + 4] ^= 1  # the time in the gzip header, which only the digest covers

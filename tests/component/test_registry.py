@@ -1,122 +1,33 @@
 #!/usr/bin/python3
 """Pulls from Debian's docker-registry, which runs on the node's loopback interface and wants tokens."""
-import base64
 import gzip
 import hashlib
-import http.client
 import json
-import ssl
-import subprocess
 import tarfile
-import time
 import unittest
 from pathlib import Path
 from typing import Any
-from urllib.parse import parse_qs, urlsplit
 
 import support_path  # noqa: F401
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import padding
 from support.deploy import guests
 from support.node import NodeEnv
 from support.oci import image_config, tar_bytes
 from support.paths import BUILD
-from support.publisher import Publisher, Request, make_certificate, node_network, trust
+from support.publisher import Publisher, Request
+from support.registry import HOST, OCI, Registry, digest_of
 from support.rest import ApiError, TaskError
-from support.skips import require_programs
 from support.wait import wait_for_api
-
-HOST = "127.0.0.1:5000"
-OCI = "application/vnd.oci.image."
-CONFIG = """version: 0.1
-storage: {{filesystem: {{rootdirectory: {folder}/registry}}}}
-http: {{addr: "{host}", tls: {{certificate: {certificate}, key: {key}}}}}
-auth: {{token: {{realm: "{realm}", service: registry, issuer: test, rootcertbundle: {certificate}}}}}
-"""
-
-
-def digest_of(content: bytes) -> str:
-    return "sha256:" + hashlib.sha256(content).hexdigest()
-
-
-class Registry:
-    """Anybody may pull, except from private/*, which needs the user ann."""
-
-    def __init__(self, env: NodeEnv) -> None:
-        self.env = env
-        self.tls = make_certificate(env.folder, "registry")
-        self.tokens = Publisher(env, self.tls)
-        self.tokens.files["/token"] = self.issue_token
-        config = Path(env.folder, "registry.yml")
-        config.write_text(CONFIG.format(folder=env.folder, host=HOST, certificate=self.tls[0], key=self.tls[1],
-                                        realm=f"{self.tokens.url}/token"))
-        self.process = subprocess.Popen(env.node.enter("docker-registry", "serve", str(config)),
-                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        wait_for_api("the registry", 60, lambda: self.call("GET", "app", "/v2/"))
-
-    def sign(self, repository: str, actions: list[str]) -> str:
-        def encode(content: bytes) -> str:
-            return base64.urlsafe_b64encode(content).decode().rstrip("=")
-        chain = [base64.b64encode(ssl.PEM_cert_to_DER_cert(Path(self.tls[0]).read_text())).decode()]
-        claims = {"iss": "test", "aud": "registry", "exp": int(time.time()) + 300,
-                  "access": [{"type": "repository", "name": repository, "actions": actions}]}
-        text = ".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256", "x5c": chain}, claims))
-        key: Any = serialization.load_pem_private_key(Path(self.tls[1]).read_bytes(), None)
-        return f"{text}.{encode(key.sign(text.encode(), padding.PKCS1v15(), hashes.SHA256()))}"
-
-    def issue_token(self, request: Request) -> None:
-        repository = parse_qs(urlsplit(request.path).query)["scope"][0].split(":")[1]
-        login = request.headers["Authorization"]
-        if login not in (None, "Basic " + base64.b64encode(b"ann:right one").decode()):
-            request.answer(401)
-            return
-        may_pull = login is not None or not repository.startswith("private/")
-        request.answer(200, json.dumps({"access_token": self.sign(repository, ["pull"] * may_pull)}).encode())
-
-    def call(self, method: str, repository: str, path: str, body: bytes = b"", kind: str = "") -> http.client.HTTPResponse:
-        link = http.client.HTTPSConnection(HOST, timeout=60, context=ssl.create_default_context(cafile=self.tls[0]))
-        with node_network(self.env):
-            link.connect()
-        link.request(method, path, body, {"Authorization": f"Bearer {self.sign(repository, ['pull', 'push'])}",
-                                          "Content-Type": kind or "application/octet-stream"})
-        response = link.getresponse()
-        answer = response.read()
-        link.close()
-        assert response.status < 300, answer
-        return response
-
-    def push_blob(self, repository: str, kind: str, content: bytes) -> dict[str, Any]:
-        location = self.call("POST", repository, f"/v2/{repository}/blobs/uploads/").headers["Location"]
-        self.call("PUT", repository, f"{location}&digest={digest_of(content)}", content)
-        return {"mediaType": OCI + kind, "digest": digest_of(content), "size": len(content)}
-
-    def push_manifest(self, repository: str, tag: str, kind: str, fields: dict[str, Any]) -> dict[str, Any]:
-        content = json.dumps({"schemaVersion": 2, "mediaType": OCI + kind, **fields}).encode()
-        self.call("PUT", repository, f"/v2/{repository}/manifests/{tag}", content, OCI + kind)
-        return {"mediaType": OCI + kind, "digest": digest_of(content), "size": len(content)}
-
-    def push_image(self, repository: str, tag: str, arch: str, base: bytes) -> dict[str, Any]:
-        """Its second layer has the file /arch."""
-        top = tar_bytes({"arch": f"{repository} {arch}".encode()})
-        config = image_config({"Cmd": ["/bin/sleep", "1000"]}, arch, [])
-        manifest = self.push_manifest(repository, tag, "manifest.v1+json", {
-            "config": self.push_blob(repository, "config.v1+json", config),
-            "layers": [self.push_blob(repository, "layer.v1.tar+gzip", layer) for layer in (base, gzip.compress(top))]})
-        return {**manifest, "platform": {"os": "linux", "architecture": arch}}
 
 
 class Pulls(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        require_programs("docker-registry")
         cls.env = NodeEnv()
         cls.addClassCleanup(cls.env.stop)  # it ends the registry too
         cls.rest = cls.env.rest
         guests.make_images(cls.env.node, cls.env.quiet)
         guests.make_storage(cls.rest, cls.env.node, cls.env.quiet)
-        cls.rest.put("/cluster/options", **{"download-allow": "127.0.0.1"})
         cls.registry = Registry(cls.env)
-        trust(cls.env, cls.registry.tls[0])
         cls.base = Path(guests.TEMPLATE).read_bytes()
         cls.images = [cls.registry.push_image("app", arch, arch, cls.base) for arch in ("arm64", "amd64")]
         cls.index = cls.registry.push_manifest("app", "1.0", "index.v1+json", {"manifests": cls.images})
@@ -156,7 +67,7 @@ class Pulls(unittest.TestCase):
                                           **{"disk-size": 1}))
         self.assertEqual(self.env.run(f"{BUILD}/bin/atoll", "--run-dir", self.env.node.run_dir, "ct", "exec", "101", "--",
                                       "cat", "/arch").stdout, "app amd64")
-        self.assertEqual(self.rest.get(self.env.path("lxc", 100, "config"))["entrypoint"], "/bin/sleep 1000")
+        self.assertEqual(self.rest.get(self.env.path("lxc", 100, "config"))["oci-command"], "/bin/sleep 1000")
         self.assertEqual(len(pulls() - earlier), 1)
 
     def test_each_failure_has_its_own_message(self) -> None:

@@ -162,6 +162,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
                                 COMPUTE + "backup/vm_import_live.c", "services/cli/import_machine.c"),
     "component.launch": (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/launch.c"),
     "component.registry": DOWNLOAD,
+    "component.applications": (*CT, *DOWNLOAD, OPERATION + "update", "services/cli/application.c"),
     "component.events": (CONFIG + "events/", CONFIG + "core/events/", CONFIG + "view/view.", GATEWAY + "events.c",
                          "tools/subscribe-"),
     "component.file_restore": (BACKUP + "mover/browse/", COMPUTE + "backup/file_", GATEWAY + "download.c"),

@@ -49,6 +49,7 @@ ROWS: dict[str, Case | str] = {
     "compute_ct_free_operation": CT_MOVE,
     "compute_ct_resize_operation": Case("resize", WRITTEN + ", stop", "resize", in_repair="grown"),
     "compute_ct_give_operation": "component/test_ct_lifecycle.py ct-give-",
+    "compute_ct_update_operation": "component/test_applications.py ct-update-",
     "compute_ct_backup_operation": "component/test_ct_backup.py ct-backup-",
     "compute_ct_live_restore_operation": "component/test_ct_restore.py ct-restore-",
 }

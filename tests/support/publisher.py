@@ -83,7 +83,7 @@ class Request(BaseHTTPRequestHandler):
         else:
             self.send_file(found)
 
-    do_HEAD = do_GET
+    do_HEAD = do_POST = do_GET
 
 
 class Publisher(ThreadingHTTPServer):
