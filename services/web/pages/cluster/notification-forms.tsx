@@ -24,6 +24,7 @@ const EVENTS = [
     'verify',
     'fencing',
     'package-updates',
+    'guest',
     'health',
     'upgrade',
     'system-mail',

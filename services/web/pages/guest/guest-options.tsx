@@ -41,7 +41,7 @@ function describe(name: string, value: string, values: Values): string | false {
 }
 
 export default function GuestOptions({ guest }: GuestProps) {
-    const all = plainNames(guest).filter((name) => !OBSOLETE.includes(name));
+    const all = plainNames(guest).filter((name) => !OBSOLETE.includes(name) && !name.startsWith('oci'));
     const always = [...FIRST.filter((name) => all.includes(name)), ...all];
     return (
         <Loaded from={useGuestConfig(guest)}>

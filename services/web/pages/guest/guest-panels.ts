@@ -12,4 +12,5 @@ export const guestPanels = new Map<string, ComponentType<GuestProps>>([
     ['migrate', lazy(() => import('./guest-migrate'))],
     ['move', lazy(() => import('./guest-move'))],
     ['remote', lazy(() => import('./guest-remote'))],
+    ['update', lazy(() => import('./guest-update'))],
 ]);

@@ -24,6 +24,7 @@ import { t } from '../../texts/guest';
 import { t as owners } from '../../texts/guest-owner';
 import { t as ha } from '../../texts/ha';
 import { t as hardware } from '../../texts/hardware';
+import { Application } from './guest-application';
 import { configForm, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
 import { describeDevice, describeProcessor, partsIn, titleOf } from './guest-describe';
 import { GuestPorts } from './guest-ports';
@@ -166,6 +167,7 @@ export default function GuestSummary({ guest }: GuestProps) {
                 {(config) => (
                     <div class="cards">
                         <Status guest={guest} values={config.values} />
+                        {config.values.oci && <Application guest={guest} oci={config.values.oci} />}
                         <Devices guest={guest} config={config} />
                         <Notes guest={guest} values={config.values} />
                         <GuestPorts guest={guest} values={config.values} />

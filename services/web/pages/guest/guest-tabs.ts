@@ -41,6 +41,7 @@ export const guestTabs: GuestTab[] = [
     { name: 'summary', title: () => t('summary') },
     // Console
     { name: 'console', title: () => common('console'), view: lazy(() => import('./guest-console')), applies: (guest) => !guest.template, needs: 'POST ~/vncproxy' },
+    { name: 'log', title: () => t('log'), view: lazy(() => import('./guest-log')), applies: (guest) => !isVm(guest) && !guest.template && isAtollAt(guest.site), needs: 'GET ~/log' },
 
     // Configuration
     { name: 'hardware', title: (guest) => t(isVm(guest) ? 'hardware' : 'resources'), view: lazy(() => import('./guest-hardware')) },
