@@ -138,8 +138,13 @@ static enum atl_code check_update_privileges(const struct image_op *op, const At
                                                   .before = &config->base,
                                                   .after = &config->base,
                                                   .brings_files = true};
-    if (in->run != NULL || (in->readiness != NULL && in->readiness->ready_command != NULL))
-        ATL_TRY(require_privilege(op, "/", "Sys.Modify", NULL, err));
+    const bool runs_command =
+        in->run != NULL || (in->readiness != NULL && in->readiness->ready_command != NULL);
+    if (runs_command)
+        ATL_TRY(require_privilege(op, path, "VM.Exec", NULL, err));
+    if (runs_command && !config->unprivileged)
+        ATL_TRY(compute_require_host(op->module->compute, op->request, NULL, "root in a privileged container",
+                                     err));
     if (in->run != NULL || compute_is_root(op->request))
         return ATL_OK;
     ATL_TRY(require_privilege(op, path, "VM.Config.Disk", NULL, err));
