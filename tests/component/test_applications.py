@@ -96,11 +96,11 @@ class Running(ApplicationCase):
         self.assertIn("atoll logs 101", self.launch(101, image, "--healthcheck", "off"))
         self.assertRegex(self.log(101), r"started\ndefault via ")
         self.assertNotIn("health", self.status("lxc", 101))
-        words = self.env.node.enter("timeout", "60", *atoll_command(self.env.node.run_dir, "logs", "app101", "--lines", "0", "-f"))
-        with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as follower:
+        words = atoll_command(self.env.node.run_dir, "logs", "app101", "--lines", "0", "-f")
+        with subprocess.Popen(self.env.node.enter("timeout", "60", *words), stdout=subprocess.PIPE, text=True) as follower:
             assert follower.stdout is not None
             poker = subprocess.Popen(self.env.node.enter(
-                "sh", "-c", f"for i in $(seq 10); do sleep 0.5; curl -s --noproxy '*' http://{self.env.ct_address(101)}/; done"),
+                "sh", "-c", f"for i in $(seq 9); do sleep 1; curl -s --noproxy '*' http://{self.env.ct_address(101)}/; done"),
                 stdout=subprocess.DEVNULL)
             self.assertIn('"GET / HTTP/1.1" 200', follower.stdout.readline())
             follower.stdout.close()

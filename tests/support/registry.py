@@ -86,7 +86,8 @@ def recipe_of(name: str) -> Recipe:
                        "Healthcheck": health_check("CMD", "redis-cli", "ping")})
     if name == "nginx":
         return Recipe({"/usr/sbin/nginx": "/usr/sbin/nginx"}, ("var/lib/nginx", "var/log/nginx"),
-                      {entry: PLAIN_ENTRY, "etc/nginx/nginx.conf": NGINX_CONFIG, "usr/share/nginx/html/index.html": b"Welcome\n"},
+                      {entry: PLAIN_ENTRY, "etc/nginx/nginx.conf": NGINX_CONFIG,
+                       "usr/share/nginx/html/index.html": b"Welcome\n"},
                       {**start, "Cmd": ["nginx", "-g", "daemon off;"], "StopSignal": "SIGQUIT", "ExposedPorts": {"80/tcp": {}},
                        "Healthcheck": health_check("CMD-SHELL", "wget -q -O /dev/null http://127.0.0.1/ || exit 1")})
     assert name == "postgres", name
@@ -128,7 +129,8 @@ def build_layer(name: str, recipe: Recipe) -> bytes:
 def build_image(name: str, files: Files | None = None, **settings: Any) -> tuple[bytes, list[bytes]]:
     """Returns the configuration and the layers of busybox, nginx, redis or postgres, with other files and settings."""
     recipe = recipe_of(name)
-    accounts: Files = {"etc/passwd": f"root:x:0:0::/root:/bin/sh\n{name}:x:{USER_ID}:{USER_ID}::/home/{name}:/bin/sh\n".encode(),
+    user = f"{name}:x:{USER_ID}:{USER_ID}::/home/{name}:/bin/sh\n"
+    accounts: Files = {"etc/passwd": f"root:x:0:0::/root:/bin/sh\n{user}".encode(),
                        "etc/group": f"root:x:0:\n{name}:x:{USER_ID}:\n".encode()}
     top = gzip.compress(tar_bytes({**accounts, **recipe.files, **(files or {})}), mtime=0)
     layers = [Path(guests.TEMPLATE).read_bytes(), *([build_layer(name, recipe)] if recipe.copied else []), top]

@@ -23,7 +23,7 @@ REPORTS = set("""balance changelog config cpusets df graph health index journal 
 INTERNAL = {"LocalAssertion", "AddAuditEntry"}
 # A site exists before this command, so nobody creates it. An update replaces guests or their software, which `set` never does.
 # Other tools for Kubernetes also name this command after its file.
-EXCEPTIONS = {"site add", "fleet update", "lxc update", "qemu update", "kubernetes kubeconfig"}
+EXCEPTIONS = {"site add", "fleet update", "lxc update", "kubernetes kubeconfig"}
 SHORT_NOUNS = {"qemu": "vm", "lxc": "ct"}
 
 

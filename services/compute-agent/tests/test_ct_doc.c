@@ -5,6 +5,7 @@
 #include "core/ct/backup.h"
 #include "core/ct/doc.h"
 #include "core/ct/effect.h"
+#include "core/ct/env.h"
 #include "core/ct/helper_spec.h"
 #include "core/ct/hotplug.h"
 #include "core/ct/stat.h"
@@ -76,6 +77,19 @@ static void file_that_is_read_is_written_the_same(void **)
     const char *digest = atl_arena_strdup(&given.arena, given.doc.digest);
     assert_string_equal(encode_doc(&given), base);
     assert_string_equal(given.doc.digest, digest);
+    free_fixture(&given);
+}
+
+static void runtime_variables_of_proxmox_ve_are_env(void **)
+{
+    struct given given;
+    read_text(&given, "lxc.environment.runtime: A=1 2\nlxc.environment: B=3\nlxc.environment.runtime: C=\n");
+    const char *at = given.doc.now->config->env;
+    assert_string_equal(compute_ct_env_next(&at, &given.arena), "A=1 2");
+    assert_string_equal(compute_ct_env_next(&at, &given.arena), "C=");
+    assert_null(compute_ct_env_next(&at, &given.arena));
+    assert_null(strstr(encode_doc(&given), "runtime"));
+    assert_non_null(strstr(encode_doc(&given), "lxc.environment: B=3\n"));
     free_fixture(&given);
 }
 
@@ -467,6 +481,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(file_that_is_read_is_written_the_same),
+        cmocka_unit_test(runtime_variables_of_proxmox_ve_are_env),
         cmocka_unit_test(a_stopped_container_applies_all_changes),
         cmocka_unit_test(a_running_container_applies_limits_and_defers_the_rest),
         cmocka_unit_test(a_pending_change_can_be_reverted),
