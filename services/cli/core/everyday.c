@@ -38,7 +38,7 @@ const struct cli_everyday cli_everyday_commands[] = {
      "logs db\nlogs db --lines 20 --follow", NULL},
     {"update", "ct", "GUEST",
      "Gives an application a new image, or runs a command. A failed update takes itself back.",
-     "update db\nupdate db --image postgres:17.6\nupdate files --run 'apt-get -y upgrade'", NULL},
+     "update db\nupdate db --image postgres:17.6\nupdate files --run /root/upgrade.sh", NULL},
     {"snapshot", "vm", "GUEST... [NAME]",
      "Takes a snapshot of guests. Without a name, it is named after the time.",
      "snapshot web before-upgrade\nsnapshot --tag prod before-upgrade\nsnapshot list web\n"

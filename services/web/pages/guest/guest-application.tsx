@@ -33,7 +33,11 @@ export function Application({ guest, oci }: GuestProps & { oci: string }) {
     const read = () => requestGuest<Process>(guest, 'GET', '/status/current');
     const { health, restarts, exitcode } = useLoad(guest.id + guest.status, read, 5000).data ?? {};
     const update = (
-        <Button kind="bare" refusal={lacksOn(guest, 'POST ~/update')} onClick={() => openPanel({ action: 'update' })}>
+        <Button
+            kind="bare"
+            refusal={lacksOn(guest, 'POST ~/update')}
+            onClick={() => openPanel({ action: 'update' })}
+        >
             {t('update')}
         </Button>
     );
@@ -44,7 +48,10 @@ export function Application({ guest, oci }: GuestProps & { oci: string }) {
                     [t('image'), <span class="user-text">{image}</span>],
                     [t('digest'), digest?.slice(0, 19)],
                     [t('registry'), <Freshness guest={guest} oci={oci} />],
-                    [t('health'), health && <span class={health === 'unhealthy' ? 'warn' : ''}>{t.known(health)}</span>],
+                    [
+                        t('health'),
+                        health && <span class={health === 'unhealthy' ? 'warn' : ''}>{t.known(health)}</span>,
+                    ],
                     [t('exitCode'), exitcode?.toString()],
                     [t('restarts'), restarts?.toString()],
                 ]}
