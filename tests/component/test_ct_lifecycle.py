@@ -187,7 +187,7 @@ class Settings(Case):
         for name in ("started", "added"):
             self.assertEqual(self.inside(139, f"echo >/new/{name}; ls /site/{name}/images; cat /new/{name}").stdout,
                              "logo\ntext\n", name)
-        rest.put(f"{LXC}/139/config", mp5="local:0,mp=/site/of-a-tenant")
+        rest.put(f"{LXC}/139/config", mp5="local:0.01,mp=/site/of-a-tenant")
         self.assertFalse(os.path.exists(f"{site}/of-a-tenant"))
         rest.wait(rest.post(f"{LXC}/139/status/stop"))
         for settings, cause in (({"mp5": f"{images},mp=/site/link/x"}, "mp5: '/site/link' is a link to 'images'"),

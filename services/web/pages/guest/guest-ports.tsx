@@ -15,6 +15,9 @@ import type { GuestProps } from './guest-tabs';
 type Props = GuestProps & { values: Values };
 type Port = { publish: string; state: string; address?: string };
 
+/** A lease causes no event. */
+const POLL_MS = 5000;
+
 function State({ port: { state, address = '' } }: { port: Port }) {
     if (state === 'open') return <span>{t('open', { address })}</span>;
     return <span class={state === 'stopped' ? 'muted' : 'warn'}>{t.known(state)}</span>;
@@ -23,7 +26,7 @@ function State({ port: { state, address = '' } }: { port: Port }) {
 function States({ guest, values }: Props) {
     const read = () => request<Port[]>('GET /nodes/{node}/published-ports', addressOf(guest));
     return (
-        <Loaded from={useFresh(`${guest.id} ${guest.node} ${guest.status} ${values.publish}`, read)}>
+        <Loaded from={useFresh(`${guest.id} ${guest.node} ${guest.status} ${values.publish}`, read, POLL_MS)}>
             {(ports) => <Facts facts={ports.map((port) => [port.publish, <State port={port} />])} />}
         </Loaded>
     );
