@@ -334,10 +334,6 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
     struct atl_errors errors = {0};
     const enum cli_form form = args->link.form;
     enum atl_code code = ATL_OK;
-    if (cli_runs_program(args) && !args->is_link)
-        return cli_program_run(args, transport, commands, arena);
-    if (cli_copies_files(args))
-        return cli_copy_run(args, transport, arena);
     if (form == CLI_FORM_CHILDREN || args->command == NULL)
         code = list_children(args, transport, commands, arena, &errors, &err);
     else if (atl_preview_is_chosen(args->command->rpc, args->params, args->count))
@@ -397,6 +393,10 @@ int cli_run(struct cli_args *args, const struct cli_commands *commands, struct a
         exit_code = cli_batch_run(args, commands, &transport, arena);
     else if (cli_names_resolve(args, &transport, arena, &err) != ATL_OK)
         exit_code = cli_report_error(&err, &errors);
+    else if (cli_runs_program(args) && !args->is_link)
+        exit_code = cli_program_run(args, &transport, commands, arena);
+    else if (cli_copies_files(args))
+        exit_code = cli_copy_run(args, &transport, arena);
     else if (args->command == NULL || !cli_events_handles(args)) /* only `pvesh ls` may have no command */
         exit_code = run_command(args, &transport, commands, arena);
     else if (cli_events_follow(args, &transport, &errors, &err) != ATL_OK)

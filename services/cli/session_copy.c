@@ -11,6 +11,8 @@
 #include "pure/base/number.h"
 #include "session.h"
 
+constexpr int KILLED_ABOVE = 128; /* exit codes */
+
 struct local_copy {
     struct atl_loop *loop;
     bool has_ended;
@@ -90,5 +92,10 @@ int cli_copy_run(struct cli_args *args, const struct cli_transport *transport, s
         return cli_report_error(&err, &errors);
     if (copy.error.code != ATL_OK && is_local_first)
         return cli_report_error(&copy.error, &errors);
+    if (streams.exit_code > KILLED_ABOVE) /* any other failure has printed its cause */
+        return cli_report_error(
+            &(const struct atl_error){.code = ATL_E_IO,
+                                      .text = "the copy was killed in the guest, which may lack memory"},
+            &errors);
     return streams.exit_code != 0;
 }

@@ -17,7 +17,7 @@ class Published(TestbedCase):
 
     def fetch(self, node: int) -> str:
         """Asks the node from the other one."""
-        return self.shell(3 - node, f"timeout 2 busybox wget -qO- http://{self.testbed.address(node)}:8080/ 2>/dev/null || true")
+        return self.shell(3 - node, f"timeout 2 busybox wget -qO- http://{self.testbed.address(node)}:8080/ || true")
 
     def test_a_guest_is_reached_on_its_present_node(self) -> None:
         self.testbed.upload_images()

@@ -84,7 +84,8 @@ class Exec(NodeCase):
         self.assertEqual(self.desk("exec", "101", "--", "nothing")[::2],
                          (127, "atoll: cannot run 'nothing' in container 101: no such program\n"))
         self.assertEqual(self.inside("101", "echo $(id -G) $(id -u) $PWD $HOME $A >/dev/stdout; ls /proc/self/fd | wc -l",
-                                     "--user", "app", "--workdir", "/tmp", "--env", "A=b c"), "71 72 70 /tmp /home/app b c\n4\n")
+                                     "--user", "app", "--workdir", "/tmp", "--env", "A=b c"),
+                         "71 72 70 /tmp /home/app b c\n4\n")
         self.assertIn("no user or group 'nobody2'", self.desk("exec", "101", "--user", "nobody2", "--", "true")[2])
 
     def test_an_application_gives_its_user_and_its_variables(self) -> None:
@@ -136,7 +137,8 @@ class Exec(NodeCase):
         self.copy("101:/tmp/out/secret", "stolen", error="No such file")
         self.copy("one", "101:/tmp/out/", error="No such file")
         self.copy("101:/tmp/suid", ".")
-        self.assertEqual(((self.folder / "suid").stat().st_mode & 0o7777, os.listdir(self.folder / "host")), (0o755, ["secret"]))
+        self.assertEqual((self.folder / "suid").stat().st_mode & 0o7777, 0o755)
+        self.assertEqual(os.listdir(self.folder / "host"), ["secret"])
 
     def test_the_privilege_is_one_of_its_own(self) -> None:
         owner = self.client("owner@pve", ("/vms", "PVEVMAdmin")).token

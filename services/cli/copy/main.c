@@ -5,7 +5,7 @@
  *     atoll-copy pack RECURSIVE PATH                  writes an archive to standard output
  *     atoll-copy unpack RECURSIVE PATH GUEST_PATH     extracts one from standard input
  *
- * Security of copy: a guest writes the archive. It can change only the one file or folder that was asked for.
+ * Security of copy. User: the caller. Outside input: archives from guests.
  */
 #include <stdio.h>
 #include <string.h>

@@ -252,8 +252,9 @@ static enum atl_code read_parameter(struct reader *r, const char *name, const ch
         value = read_value(r, NULL);
     if (value == NULL)
         return atl_fail(r->err, ATL_E_INVALID, name, "--%s needs a value", name);
-    if ((field->flags & ATL_F_SECRET) && !r->args->is_link && !cli_runs_program(r->args) &&
-        strcmp(value, "-") != 0 && value[0] != '@')
+    if (cli_runs_program(r->args)) /* --env is a secret only for the logs of the node */
+        return add_param(r, name, value);
+    if ((field->flags & ATL_F_SECRET) && !r->args->is_link && strcmp(value, "-") != 0 && value[0] != '@')
         return atl_fail(r->err, ATL_E_INVALID, name,
                         "--%s is a secret and is not accepted on the command line: use - to read it from "
                         "standard input, or @FILE",

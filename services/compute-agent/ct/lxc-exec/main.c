@@ -2,9 +2,8 @@
  * atoll-lxc-exec runs a program in a running container, or copies files from or to its standard streams.
  * Descriptor 3 has the packed Job. The exit code is that of the program.
  *
- * Security of lxc-exec: the container's files and the archive are untrusted. Only the attached child touches
- * them. It has the container's namespaces, ids, control groups and filters, and no descriptor of the host
- * except its streams.
+ * Security of lxc-exec. User: root; the child that does the work is attached to the container, and keeps only
+ * its streams from the host. Outside input: archives of users, and the files of containers.
  */
 #include <errno.h>
 #include <grp.h>

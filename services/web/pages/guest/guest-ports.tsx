@@ -38,13 +38,25 @@ export function GuestPorts({ guest, values }: Props) {
     if (query.value.get('edit') === 'publish') {
         return (
             <Card title={title}>
-                <Form {...configForm(guest)} title={title} only={['publish']} current={values} onClose={closePanel} />
+                <Form
+                    {...configForm(guest)}
+                    title={title}
+                    only={['publish']}
+                    current={values}
+                    onClose={closePanel}
+                />
             </Card>
         );
     }
     const refusal = settingRefusal(guest, 'publish');
     const edit = (
-        <Button kind="bare" icon="edit" label={t('edit')} refusal={refusal} onClick={() => openPanel({ edit: 'publish' })} />
+        <Button
+            kind="bare"
+            icon="edit"
+            label={t('edit')}
+            refusal={refusal}
+            onClick={() => openPanel({ edit: 'publish' })}
+        />
     );
     return (
         <Card title={title} action={edit}>
