@@ -302,6 +302,9 @@ static enum atl_code read_link_option(struct reader *r, const struct cli_link_op
         return atl_fail(r->err, ATL_E_INVALID, option->name, "--%s needs a value", option->name);
     if (strcmp(option->name, "output-format") == 0)
         return read_output(r, value);
+    if (strcmp(option->name, "quiet") == 0 && r->args->command != NULL &&
+        cli_command_field(r->args->command, "quiet") != NULL)
+        ATL_TRY(add_param(r, "quiet", value)); /* a backup also shortens its log */
     return cli_link_set(r->args, option, value, r->err);
 }
 

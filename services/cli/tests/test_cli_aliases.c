@@ -123,6 +123,7 @@ static void guest_storage_and_user_commands_are_translated(void **)
          "storage backup preview storage=s prune-backups=keep-last=2,keep-daily=3"},
         {"pvesm prune-backups s --dry-run 0", "storage backup prune storage=s"},
         {"vzdump 100 101 --all 0 102", "backup create vmid=100 vmid=101 all=0 vmid=102"},
+        {"vzdump 100 --quiet 1", "backup create vmid=100 quiet=1"},
         {"qm disk import --help", "help of qemu task set"},
         {"qm help set", "help of qemu set"},
         {"qm disk --help", "list of commands"},
