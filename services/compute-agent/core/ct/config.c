@@ -184,6 +184,53 @@ static const char *seccomp_text(const struct compute_ct_build *build)
                             build->plan.mknod ? notify : "");
 }
 
+struct id_range {
+    char kind;             /* 'u' or 'g'; 0: the line is no such range */
+    unsigned int first[2]; /* in the container, and on the host */
+    unsigned int count;
+};
+
+static struct id_range read_id_range(const struct atl_line *line)
+{
+    struct id_range range = {0};
+    const bool is_range =
+        strcmp(line->key, "lxc.idmap") == 0 && sscanf(line->value, " %c %10u %10u %10u", &range.kind,
+                                                      &range.first[0], &range.first[1], &range.count) == 4;
+    return is_range ? range : (struct id_range){0};
+}
+
+static bool id_ranges_overlap(const struct id_range *one, const struct id_range *other)
+{
+    for (size_t side = 0; side < 2 && one->kind == other->kind; side++)
+        if (one->first[side] < (uint64_t)other->first[side] + other->count &&
+            other->first[side] < (uint64_t)one->first[side] + one->count)
+            return true;
+    return false;
+}
+
+/* liblxc would fail at these, and name neither the line nor the cause. */
+static enum atl_code check_id_ranges(const struct atl_line *raw, size_t count, struct atl_error *err)
+{
+    bool has_users = false;
+    bool has_groups = false;
+    for (size_t i = 0; i < count; i++) {
+        const struct id_range range = read_id_range(&raw[i]);
+        has_users |= range.kind == 'u';
+        has_groups |= range.kind == 'g';
+        for (size_t k = 0; k < i && range.kind != 0; k++) {
+            const struct id_range earlier = read_id_range(&raw[k]);
+            if (id_ranges_overlap(&earlier, &range))
+                return atl_fail(err, ATL_E_INVALID, "lxc.idmap", "the ranges '%s' and '%s' overlap",
+                                raw[k].value, raw[i].value);
+        }
+    }
+    if (has_users != has_groups)
+        return atl_fail(err, ATL_E_INVALID, "lxc.idmap",
+                        "these lines replace the whole map, so add one that begins with '%c'",
+                        has_users ? 'g' : 'u');
+    return ATL_OK;
+}
+
 static enum atl_code add_raw(struct compute_ct_build *build, const struct atl_line *raw, size_t raw_count)
 {
     bool own_map = false;
@@ -193,6 +240,7 @@ static enum atl_code add_raw(struct compute_ct_build *build, const struct atl_li
                             "the raw setting '%s' is not allowed in a container configuration", raw[i].key);
         own_map = own_map || strcmp(raw[i].key, "lxc.idmap") == 0;
     }
+    ATL_TRY(check_id_ranges(raw, raw_count, build->err));
     if (own_map) { /* a map in the file replaces the default map */
         size_t kept = 0;
         for (size_t i = 0; i < build->plan.count; i++)
