@@ -71,6 +71,13 @@ class ApplicationCase(NodeCase):
 
 
 class Running(ApplicationCase):
+    def test_an_application_finds_another_by_name_as_soon_as_it_starts(self) -> None:
+        self.launch(170, self.script("named:1", IDLE), "--aliases", "db", "--publish", "8170:80")
+        self.launch(171, self.script("asks:1", f"cat /etc/resolv.conf; busybox nslookup -type=a db; "
+                                               f"busybox nslookup -type=a app170; {IDLE}"))
+        wait_for("two answers", 20, lambda: self.log(171).count(f"Address: {self.env.ct_address(170)}") == 2)
+        self.assertEqual([row["state"] for row in self.rest.get(self.env.path("published-ports"), vmid=170)], ["open"])
+
     def test_postgres_says_why_it_ends_and_then_keeps_its_data_on_a_volume(self) -> None:
         image = self.registry.publish("postgres:15", "postgres")
         self.assertIn("exited right after its start, with exit code 1", self.launch(100, image, code=1))
