@@ -86,7 +86,7 @@ class Btrfs(unittest.TestCase):
         self.upload(oci_archive([{"etc": None, "app": b""}], {"Entrypoint": ["/app"]}))
         for vmid in (120, 121):
             self.create(vmid, hostname="app")
-            self.assertEqual(self.env.rest.get(self.env.path("lxc", vmid, "config"))["oci-command"], "/app")
+            self.assertEqual(self.env.rest.get(self.env.path("lxc", vmid, "config"))["oci-entrypoint"], "/app")
             self.assertEqual((self.root(vmid) / "etc/hostname").read_text(), "app\n")
 
     def test_a_kill_or_a_small_quota_leaves_nothing(self) -> None:

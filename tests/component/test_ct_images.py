@@ -150,7 +150,7 @@ class Images(NodeCase):
         self.upload(oci_archive([{"etc": None, "app": b""}], {"Entrypoint": ["/app"]}))
         for vmid in (120, 121):
             self.create(vmid, hostname="app")
-            self.assertEqual(self.env.rest.get(self.env.path("lxc", vmid, "config"))["oci-command"], "/app")
+            self.assertEqual(self.env.rest.get(self.env.path("lxc", vmid, "config"))["oci-entrypoint"], "/app")
             self.assertEqual(self.debug(self.root(vmid), "cat /etc/hostname"), "app\n")
 
     def test_a_kill_or_a_small_size_leaves_nothing(self) -> None:
