@@ -200,8 +200,8 @@ class Updates(ApplicationCase):
         self.assertEqual(json.loads(self.atoll("list", "--outdated", "-o", "json")), [])
         before = self.config("lxc", 110)
         for version in ("2", "3"):
-            self.registry.publish("redis:7", "redis", {"version": version.encode()}, Env=["PATH=/usr/local/bin:/usr/bin:/bin",
-                                                                                         f"NEW={version}"])
+            variables = ["PATH=/usr/local/bin:/usr/bin:/bin", f"NEW={version}"]
+            self.registry.publish("redis:7", "redis", {"version": version.encode()}, Env=variables)
             self.assertEqual([row["vmid"] for row in json.loads(self.atoll("list", "--outdated", "-o", "json"))], [110])
             preview = self.rest.post(self.env.path("lxc", 110, "update"), preview=1)
             self.assertEqual([item["name"] for item in preview["lost"]], self.snapshots(110))

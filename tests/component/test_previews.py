@@ -156,6 +156,13 @@ class Generated(PreviewCase):
         self.task(f"{kind}/{ID}/status/start")
         return {"snapname": "old"}
 
+    def case_lxc_update(self, kind: str) -> Row:
+        """The second update deletes the snapshot of the first."""
+        self.make(kind, start=True)
+        command: Row = {"run": "touch /updated", "ready-after": 0}
+        self.task(f"{kind}/{ID}/update", **command)
+        return command
+
     def case_deletesnapshot(self, kind: str) -> Row:
         self.make(kind, start=kind == "qemu")
         self.task(f"{kind}/{ID}/snapshot", snapname="old", **({"vmstate": 1} if kind == "qemu" else {}))

@@ -22,6 +22,7 @@ CHANGE_NOTHING_KEPT = ("qemu.Qemu.Stop", "qemu.Qemu.Shutdown", "qemu.Qemu.AgentS
 # An undo cannot take these back.
 EXCEPTIONS = {
     "qemu.Snapshots.DeleteSnapshot lxc.LxcVolumes.DeleteSnapshot": "a storage frees a snapshot's data at once",
+    "lxc.Applications.Update": "its own snapshot is the way back, and replaces that of the last update",
     "cluster.ClusterConfig.ForgetGuest": "the guest's node has left the cluster, and no volume is touched",
     "datastore.Datastores.Delete": "the store's folder stays, and a new store takes it over",
     "replication.Replication.DeleteJob": "the replica goes, and a new job copies the guest again",
