@@ -210,14 +210,27 @@ static enum atl_code read_variables(struct atl_param *param, struct atl_arena *a
     return set_parsed_value(param, cli_text_variables(bytes.data, bytes.length, &warnings), &warnings, err);
 }
 
+/* all: each variable follows a separator. clears: the user has given an empty --env. */
+static enum atl_code add_variables(struct cli_args *args, const char *all, bool clears, struct atl_error *err)
+{
+    if (all[0] == '\0')
+        return clears ? cli_args_add(args, "env", "", err) : ATL_OK;
+    const bool merges = !args->is_link && !atl_text_is(args->noun, "api") && !clears &&
+                        cli_command_field(args->ct_command ?: args->command, "merge-env") != NULL &&
+                        cli_args_value(args, "merge-env") == NULL;
+    ATL_TRY(cli_args_add(args, "env", all + 2, err));
+    return merges ? cli_args_add(args, "merge-env", "1", err) : ATL_OK;
+}
+
 enum atl_code cli_variables_read(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
 {
-    const struct cli_command *command = args->ct_command ?: args->command;
+    if (!cli_takes_variables(args->ct_command ?: args->command))
+        return ATL_OK;
     ATL_BUF_AT_EXIT struct atl_buf of_files = {0};
     ATL_BUF_AT_EXIT struct atl_buf given = {0};
     bool clears = false;
     size_t kept = 0;
-    for (size_t i = 0; cli_takes_variables(command) && i < args->count; i++) {
+    for (size_t i = 0; i < args->count; i++) {
         struct atl_param param = args->params[i];
         const bool is_env = strcmp(param.name, "env") == 0;
         const bool is_file = strcmp(param.name, "env-file") == 0 || (is_env && args->reads_text[i]);
@@ -234,20 +247,14 @@ enum atl_code cli_variables_read(struct cli_args *args, struct atl_arena *arena,
             atl_buf_printf(is_file ? &of_files : &given, "\\0%s", param.value);
         }
     }
-    if (!cli_takes_variables(command) || kept == args->count)
+    if (kept == args->count)
         return ATL_OK;
 
     for (; args->count > kept; args->count--)
         args->reads_text[args->count - 1] = false;
     const char *all =
         atl_arena_format(arena, "%s%s", of_files.data ?: "", given.data ?: ""); /* the last one counts */
-    if (all[0] == '\0')
-        return clears ? cli_args_add(args, "env", "", err) : ATL_OK;
-    const bool merges = !args->is_link && !atl_text_is(args->noun, "api") && !clears &&
-                        cli_command_field(command, "merge-env") != NULL &&
-                        cli_args_value(args, "merge-env") == NULL;
-    ATL_TRY(cli_args_add(args, "env", all + 2, err));
-    return merges ? cli_args_add(args, "merge-env", "1", err) : ATL_OK;
+    return add_variables(args, all, clears, err);
 }
 
 enum atl_code cli_token_read(const struct cli_args *args, char **ret_token, struct atl_error *err)

@@ -327,6 +327,25 @@ static int run_machine_import(struct cli_args *args, const struct cli_transport 
     return 0;
 }
 
+typedef enum atl_code runner_fn(struct cli_args *args, const struct cli_transport *transport,
+                                struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err);
+
+/* Returns the function of a command that needs more than one call, or NULL. */
+static runner_fn *runner_of(const struct cli_args *args)
+{
+    if (cli_pve_handles(args))
+        return cli_pve_run;
+    if (cli_console_handles(args))
+        return cli_console_run;
+    if (cli_is_launch(args->command->rpc) && strcmp(args->noun, "api") != 0)
+        return cli_launch_run;
+    if (args->only_outdated)
+        return list_outdated;
+    if (cli_log_handles(args))
+        return cli_log_run;
+    return cli_journal_handles(args) ? cli_journal_run : NULL;
+}
+
 static int run_command(struct cli_args *args, const struct cli_transport *transport,
                        const struct cli_commands *commands, struct atl_arena *arena)
 {
@@ -342,18 +361,8 @@ static int run_command(struct cli_args *args, const struct cli_transport *transp
         code = cli_root_run(args, transport, arena, &errors, &err);
     else if (cli_store_handles(args))
         code = cli_store_run(args, arena, &errors, &err);
-    else if (cli_pve_handles(args))
-        code = cli_pve_run(args, transport, arena, &errors, &err);
-    else if (cli_console_handles(args))
-        code = cli_console_run(args, transport, arena, &errors, &err);
-    else if (cli_is_launch(args->command->rpc) && strcmp(args->noun, "api") != 0)
-        code = cli_launch_run(args, transport, arena, &errors, &err);
-    else if (args->only_outdated)
-        code = list_outdated(args, transport, arena, &errors, &err);
-    else if (cli_log_handles(args))
-        code = cli_log_run(args, transport, arena, &errors, &err);
-    else if (cli_journal_handles(args))
-        code = cli_journal_run(args, transport, arena, &errors, &err);
+    else if (runner_of(args) != NULL)
+        code = runner_of(args)(args, transport, arena, &errors, &err);
     else if (form == CLI_FORM_EXEC)
         code = cli_exec_run(args, transport, arena, &errors, &err);
     else if (form == CLI_FORM_IMPORT)

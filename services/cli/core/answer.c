@@ -53,9 +53,13 @@ static bool add_box(const struct cli_args *args, const char *json, const struct 
 }
 
 /* JSON separates the variables of `env` by NUL. Texts for people show \0, as the file does. */
-static const char *show_separators(const char *json, struct atl_buf *shown)
+static const char *show_separators(const struct cli_args *args, const char *json, bool is_terminal,
+                                   struct atl_buf *shown)
 {
-    if (strstr(json, "\\u0000") == NULL)
+    const bool is_text = args->output == CLI_OUTPUT_TABLE || args->output == CLI_OUTPUT_YAML ||
+                         (args->output == CLI_OUTPUT_AUTO && (is_terminal || args->is_link));
+    if (!is_text || args->command == NULL || atl_message_field(args->command->rpc->output, "env") == NULL ||
+        strstr(json, "\\u0000") == NULL)
         return json;
     for (const char *at = json; *at != '\0';) {
         const char *rest = atl_text_after(at, "\\u0000");
@@ -75,10 +79,7 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
     if (cli_link_flag(args, "quiet", false) || cli_link_flag(args, "silent", false))
         return ATL_OK;
     ATL_BUF_AT_EXIT struct atl_buf shown = {0};
-    const bool is_text = args->output == CLI_OUTPUT_TABLE || args->output == CLI_OUTPUT_YAML ||
-                         (is_auto && (is_terminal || args->is_link));
-    if (is_text && args->command != NULL && atl_message_field(args->command->rpc->output, "env") != NULL)
-        json = show_separators(json, &shown);
+    json = show_separators(args, json, is_terminal, &shown);
     options.has_no_header = cli_link_flag(args, "noheader", args->view.has_no_header);
     options.has_no_border = cli_link_flag(args, "noborder", false);
     options.has_plain_numbers = !cli_link_flag(args, "human-readable", true);

@@ -667,6 +667,16 @@ static bool names_output(const char *word)
     return atl_text_begins(word, "-o=") || ATL_TEXTS_HAVE(words, ATL_COUNT(words), word);
 }
 
+/* Returns the option for which a word such as -y stands in this command, or NULL. */
+static const char *long_option_of(const struct cli_args *args, const char *word)
+{
+    if (strcmp(word, "-r") == 0 && cli_copies_files(args))
+        return "recursive=1";
+    if (strcmp(word, "-f") == 0 && cli_reads_log(args->command))
+        return "follow";
+    return strcmp(word, "-y") == 0 && cli_takes_guests(args) ? "yes" : NULL;
+}
+
 static enum atl_code read_next(struct reader *r, const char *word)
 {
     const bool is_link = r->args->is_link;
@@ -678,12 +688,9 @@ static enum atl_code read_next(struct reader *r, const char *word)
         return read_option(r, word + 1);
     if (!is_link && names_output(word))
         return read_named_option(r, "output", word[2] == '\0' ? NULL : word + 2 + (word[2] == '='));
-    if (strcmp(word, "-r") == 0 && cli_copies_files(r->args))
-        return read_option(r, "recursive=1");
-    if (strcmp(word, "-f") == 0 && cli_reads_log(r->args->command))
-        return read_option(r, "follow");
-    if (strcmp(word, "-y") == 0 && cli_takes_guests(r->args))
-        return read_option(r, "yes");
+    const char *option = long_option_of(r->args, word);
+    if (option != NULL)
+        return read_option(r, option);
     if (word[0] == '-' && word[1] != '-' && (cli_takes_guests(r->args) || cli_lists_guests(r->args)))
         return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'; options begin with --", word);
     if (strcmp(word, "--") != 0 || !(is_link || cli_runs_program(r->args)))
