@@ -30,7 +30,10 @@ static bool names_guest(const char *word)
 
 enum atl_code cli_copy_finish(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
 {
-    if (args->program_count != 2 || names_guest(args->program[0]) == names_guest(args->program[1]))
+    if (args->program_count < 2)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the %s is missing; see atoll cp --help",
+                        args->program_count == 0 ? "source" : "destination");
+    if (args->program_count > 2 || names_guest(args->program[0]) == names_guest(args->program[1]))
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "give a source and a destination, and write one of them as GUEST:/PATH");
     const bool writes = names_guest(args->program[1]);
