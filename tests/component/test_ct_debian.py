@@ -63,6 +63,11 @@ class DebianContainer(unittest.TestCase):
             console.type(PASSWORD + "\r")
             console.expect("root@first:")
 
+    def test_1_networkd_stays_off_beside_ifupdown(self) -> None:
+        self.wait_booted()
+        self.assertEqual(self.inside("systemctl is-enabled systemd-networkd systemd-networkd-wait-online || true"),
+                         "disabled\ndisabled")
+
     def test_2_lxcfs_shows_the_limit(self) -> None:
         self.assertEqual(self.inside("awk '/MemTotal/ {print $2}' /proc/meminfo"), str(256 << 10))
 

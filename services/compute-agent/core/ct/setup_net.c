@@ -525,15 +525,16 @@ size_t compute_ct_setup_net_files(const Atoll__Lxc__V1__Setup *setup, struct atl
     enum family family = family_of(setup);
     struct compute_ct_file file = {.folder = families[family].folder, .mode = families[family].mode};
     size_t count = 0;
-    if (family == FAMILY_NETWORKD && setup->first) /* systemd applies presets at the first boot */
+    const bool has_preset = family == FAMILY_NETWORKD || (family == FAMILY_IFUPDOWN && setup->systemd);
+    if (has_preset && setup->first) /* systemd applies presets at the first boot */
         files[count++] = (struct compute_ct_file){
             .path = preset_path, .folder = "/etc/systemd/system-preset", .mode = 0644};
     if (family == FAMILY_NONE || setup->n_net == 0)
         return count;
     if (family == FAMILY_IFUPDOWN) {
         file.path = "/etc/network/interfaces";
-        files[0] = file;
-        return 1;
+        files[count] = file;
+        return count + 1;
     }
     for (size_t i = 0; i < setup->n_net && count + 3 <= capacity; i++) {
         file.path = path_of(setup, setup->net[i]->name, arena);
@@ -563,10 +564,12 @@ const char *compute_ct_setup_net_text(const Atoll__Lxc__V1__Setup *setup, const 
                                       struct atl_arena *arena)
 {
     enum family family = family_of(setup);
+    if (strcmp(path, preset_path) ==
+        0) /* without an interface, networkd would delay all that waits for the network */
+        return family == FAMILY_NETWORKD ? "enable systemd-networkd.service\n"
+                                         : "disable systemd-networkd*\n";
     if (family == FAMILY_IFUPDOWN)
         return ifupdown_text(setup, old, arena);
-    if (strcmp(path, preset_path) == 0)
-        return "enable systemd-networkd.service\n";
     for (size_t i = 0; family != FAMILY_NONE && i < setup->n_net; i++) {
         const Atoll__Lxc__V1__SetupNet *net = setup->net[i];
         if (strcmp(path, path_of(setup, net->name, arena)) == 0)
