@@ -28,7 +28,8 @@ from world import LIMIT_S, CtWorld, Refused, VmWorld, World
 
 STEPS = 24
 SHRINK_S = 180
-KILLED = "interrupted: worker was terminated by signal 9 "
+# A status that is read before the agent has reaped the worker does not know the signal.
+KILLED = ("interrupted: worker was terminated by signal 9 ", "interrupted: worker died")
 GATE_LIVES = (("vm", 1), ("vm", 2), ("ct", 3))
 
 
@@ -77,7 +78,7 @@ def outcomes(step: Step, planned: Planned) -> list[Life]:
         if not was_reached():  # also for a worker that has crashed by itself
             assert is_documented(refusal), f"refused: {refusal}"
             return [step.life]
-        assert KILLED in str(refusal).splitlines()[0], f"the worker was not killed at {point}: {refusal}"
+        assert any(text in str(refusal).splitlines()[0] for text in KILLED), f"the worker was not killed at {point}: {refusal}"
     finally:
         step.world.arm(step.life, None)
     step.world.kills += 1
