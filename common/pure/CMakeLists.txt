@@ -4,7 +4,7 @@ pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 atl_core(atl_pure
   base/action.c base/arena.c base/base.c base/buf.c base/coded.c base/drain.c base/error.c base/foreign.c base/map.c
   base/nul_list.c base/number.c base/reason.c base/revision.c base/throttle.c base/upid.c
-  formats/calendar.c formats/format.c formats/format_net.c formats/ip.c formats/json_read.c formats/json_strict.c formats/letters.c
+  formats/calendar.c formats/command.c formats/format.c formats/format_net.c formats/ip.c formats/json_read.c formats/json_strict.c formats/letters.c
   formats/lines.c formats/lines_decode.c formats/pattern.c formats/resolver.c formats/ssh_keys.c formats/stored_format.c
   formats/exec_frame.c formats/pattern_words.c formats/publish.c formats/socket_table.c formats/url.c formats/utf8.c
   formats/warnings.c formats/xml.c

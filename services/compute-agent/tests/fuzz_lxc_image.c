@@ -2,10 +2,10 @@
  * the same text. */
 #include <string.h>
 
-#include "core/ct/command.h"
 #include "core/ct/env.h"
 #include "core/ct/image.h"
 #include "core/guest/log_text.h"
+#include "pure/formats/command.h"
 #include "pure/formats/utf8.h"
 
 static const char *read_member(const char *name, void *user)
@@ -29,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct compute_ct_image image;
     struct compute_ct_doc doc;
     size_t count = 0;
-    (void)compute_ct_command_split(text, &arena, &count);
+    (void)atl_command_split(text, &arena, &count);
     (void)compute_ct_image_find("amd64", read_member, text, &arena, &image, NULL);
     image = (struct compute_ct_image){.config = text};
     const char *settings =

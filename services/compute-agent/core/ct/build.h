@@ -26,7 +26,7 @@ enum atl_code compute_ct_build_devices(struct compute_ct_build *build);
 void compute_ct_build_environment(struct compute_ct_build *build);
 enum atl_code compute_ct_build_process(struct compute_ct_build *build, bool has_raw_command);
 /* Returns the program of process 1 with its arguments, or NULL for /sbin/init. */
-const char *compute_ct_command_line(struct compute_ct_build *build);
+const char *atl_command_line(struct compute_ct_build *build);
 void compute_ct_build_limits(struct compute_ct_build *build);
 
 /* Escapes a path for fstab(5): spaces, tabs, backslashes and '#' become octal escapes. */

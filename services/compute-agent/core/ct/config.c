@@ -62,7 +62,7 @@ static void add_identity(struct compute_ct_build *build)
         compute_ct_add(build, "lxc.uts.name", config->hostname);
     else
         compute_ct_addf(build, "lxc.uts.name", "CT%" PRIu32, host_info->vmid);
-    const char *command = compute_ct_command_line(build);
+    const char *command = atl_command_line(build);
     if (command != NULL)
         compute_ct_add(build, "lxc.init.cmd", command);
     bool console = !config->has_console || config->console;

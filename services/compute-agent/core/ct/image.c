@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/lxc.msg.h"
-#include "core/ct/command.h"
 #include "core/ct/env.h"
 #include "core/ct/process.h"
 #include "core/ct/stat.h"
@@ -14,6 +13,7 @@
 #include "core/ct/volume.h"
 #include "pure/base/nul_list.h"
 #include "pure/base/text.h"
+#include "pure/formats/command.h"
 #include "pure/formats/json_read.h"
 #include "pure/formats/utf8.h"
 
@@ -266,7 +266,7 @@ static bool is_one_line(const char *text)
 static const char *join_words(const json_object *words, size_t first, struct atl_buf *command)
 {
     for (size_t i = first; i < atl_json_length(words); i++)
-        compute_ct_command_add(command, as_text(json_object_array_get_idx(words, i)));
+        atl_command_add(command, as_text(json_object_array_get_idx(words, i)));
     return command->data ?: "";
 }
 

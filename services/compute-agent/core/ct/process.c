@@ -6,10 +6,10 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/build.h"
-#include "core/ct/command.h"
 #include "core/ct/env.h"
 #include "pure/base/backoff.h"
 #include "pure/base/text.h"
+#include "pure/formats/command.h"
 
 constexpr uint32_t HEALTH_INTERVAL_S = 30;
 constexpr uint32_t HEALTH_TIMEOUT_S = 30;
@@ -65,7 +65,7 @@ enum atl_code compute_ct_check_update(const Atoll__Lxc__V1__Config *config,
     return ATL_OK;
 }
 
-const char *compute_ct_command_line(struct compute_ct_build *build)
+const char *atl_command_line(struct compute_ct_build *build)
 {
     const char *entrypoint = entrypoint_of(build->config);
     const char *command = command_of(build->config);
@@ -77,13 +77,13 @@ const char *compute_ct_command_line(struct compute_ct_build *build)
 /* liblxc splits lxc.init.cmd at spaces and knows no quotes. */
 static enum atl_code add_arguments(struct compute_ct_build *build)
 {
-    const char *line = compute_ct_command_line(build);
+    const char *line = atl_command_line(build);
     const char *entrypoint = entrypoint_of(build->config) ?: "";
     if (line == NULL || strpbrk(line, "'\"") == NULL)
         return ATL_OK;
-    if (compute_ct_command_split(entrypoint, build->arena, &(size_t){0}) == NULL)
+    if (atl_command_split(entrypoint, build->arena, &(size_t){0}) == NULL)
         return atl_fail(build->err, ATL_E_INVALID, "entrypoint", "a quote is not closed");
-    build->plan.arguments = compute_ct_command_split(line, build->arena, &build->plan.argument_count);
+    build->plan.arguments = atl_command_split(line, build->arena, &build->plan.argument_count);
     return build->plan.arguments != NULL
                ? ATL_OK
                : atl_fail(build->err, ATL_E_INVALID, "command", "a quote is not closed");
@@ -113,7 +113,7 @@ static enum atl_code add_health_check(struct compute_ct_build *build)
     auto probe = pb_lxc_health_probe_new(build->arena);
     char *command = restore_commas(source->command, build->arena);
     if (source->has_shell && !source->shell) {
-        probe->argument = compute_ct_command_split(command, build->arena, &probe->n_argument);
+        probe->argument = atl_command_split(command, build->arena, &probe->n_argument);
     } else {
         pb_lxc_health_probe_add_argument(probe, build->arena, NULL, "/bin/sh");
         pb_lxc_health_probe_add_argument(probe, build->arena, NULL, "-c");

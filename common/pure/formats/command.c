@@ -1,5 +1,5 @@
 /* Splits and joins the command line in `entrypoint`. */
-#include "core/ct/command.h"
+#include "pure/formats/command.h"
 
 #include <string.h>
 
@@ -25,7 +25,7 @@ static const char *read_word(const char *at, char **to)
     return quote == '\0' ? at : NULL;
 }
 
-char **compute_ct_command_split(const char *command, struct atl_arena *arena, size_t *ret_count)
+char **atl_command_split(const char *command, struct atl_arena *arena, size_t *ret_count)
 {
     char **words = atl_arena_array(arena, char *, strlen(command) / 2 + 2);
     char *to = atl_arena_alloc(arena, strlen(command) + 1);
@@ -40,7 +40,7 @@ char **compute_ct_command_split(const char *command, struct atl_arena *arena, si
     return words;
 }
 
-void compute_ct_command_add(struct atl_buf *command, const char *word)
+void atl_command_add(struct atl_buf *command, const char *word)
 {
     if (command->length > 0)
         atl_buf_char(command, ' ');

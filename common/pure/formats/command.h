@@ -1,6 +1,6 @@
 /* Splits and joins the command line in `entrypoint`. Pure. */
-#ifndef COMPUTE_CORE_CT_COMMAND_H
-#define COMPUTE_CORE_CT_COMMAND_H
+#ifndef ATL_PURE_COMMAND_H
+#define ATL_PURE_COMMAND_H
 
 #include "pure/base/arena.h"
 #include "pure/base/buf.h"
@@ -10,9 +10,9 @@
  * \" a quote and \\ a backslash. Returns a NULL-terminated list in the arena, or NULL if a quote is not
  * closed.
  */
-char **compute_ct_command_split(const char *command, struct atl_arena *arena, size_t *ret_count);
+char **atl_command_split(const char *command, struct atl_arena *arena, size_t *ret_count);
 
 /* Appends one word, quoted where necessary. */
-void compute_ct_command_add(struct atl_buf *command, const char *word);
+void atl_command_add(struct atl_buf *command, const char *word);
 
 #endif
