@@ -43,6 +43,7 @@ enum atl_code atl_oneshot_pass(struct atl_oneshot *call, const struct atl_onesho
     const struct atl_call_options options = {.deadline = passed->deadline ?: rpc->deadline_ms * ATL_MS,
                                              .assertion = call->request->assertion.data,
                                              .assertion_size = call->request->assertion.len,
+                                             .action = passed->user != NULL ? call->request->action : NULL,
                                              .task = call->task != NULL ? atl_task_upid(call->task) : NULL};
     const struct atl_rpc *way = (rpc->flags & ATL_R_IDEMPOTENT) != 0
                                     ? &atl_rpc_store_v1_Workers_PassRepeatable
