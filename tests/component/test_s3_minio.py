@@ -68,6 +68,7 @@ class Minio(s3_cases.ProviderCases):
         self.assertIn("--encryption-key autogen", warnings_of(site.rest, "POST", jobs, id="warned", remote="shy"))
         self.assertIn("has a new key", warnings_of(site.rest, "POST", jobs, id="keyed", remote="shy", setup=1))
         site.do("vzdump", vmid=700, storage="shy", **{"prune-backups": "keep-last=1"})
+        site.finish(site.rest.delete("/cluster/bin", all=1))  # the store has a pruned backup as long as the bin keeps it
         self.assertIn("copied 1 snapshots", site.task("shy-disk", "sync", "keyed", "run"))
 
     def test_requests_run_in_parallel_and_within_their_limits(self) -> None:
