@@ -8,7 +8,7 @@ atl_core(cli_core core/ceph.c core/commands.c core/args.c core/complete.c core/f
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
 add_executable(atoll main.c application.c backup.c doctor.c
-  ceph.c certificate.c channel.c console.c download.c events.c exec.c
+  ceph.c certificate.c compose.c channel.c console.c download.c events.c exec.c
   import.c input.c journal.c live.c local.c nodes.c pages.c remote.c run.c
   keygen.c steps.c store.c upload.c container.c copy.c import_machine.c launch.c root.c vm.c
   bin.c guests.c preview.c proof.c pve.c recovery.c session.c session_copy.c site.c volume.c links.c)

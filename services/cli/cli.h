@@ -67,6 +67,10 @@ enum atl_code cli_remote_read_answer(const char *body, struct cli_http_status ht
                                      struct atl_errors *errors, struct atl_error *err);
 /* True if the command is for another machine: with --host or --site. */
 bool cli_is_remote(const struct cli_args *args);
+/* For `atoll apply`: replaces the path by the Compose file, and adds what lies beside it. Ignores other
+ * commands. */
+enum atl_code cli_compose_read(struct cli_args *args, const struct cli_transport *transport,
+                               struct atl_arena *arena, struct atl_errors *errors, struct atl_error *err);
 /* Gives a new fleet from an image the user's public key, as a launch does. */
 enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport,
                                 struct atl_arena *arena, struct atl_error *err);

@@ -9,6 +9,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "core/everyday.h"
 #include "core/text.h"
 #include "pure/base/text.h"
 #include "pure/formats/base64.h"
@@ -180,7 +181,7 @@ static enum atl_code read_whole_file(struct atl_param *param, struct atl_arena *
 
 enum atl_code cli_params_read(struct cli_args *args, struct atl_arena *arena, struct atl_error *err)
 {
-    for (size_t i = 0; i < args->count; i++) {
+    for (size_t i = 0; i < args->count && !cli_applies_compose(args); i++) {
         struct atl_param *param = &args->params[i];
         const struct atl_field *field = cli_command_field(args->command, param->name);
         bool is_literal = args->is_link && strcmp(param->value, "-") != 0;

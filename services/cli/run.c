@@ -400,7 +400,8 @@ int cli_run(struct cli_args *args, const struct cli_commands *commands, struct a
     }
     if (cli_is_batch(args))
         exit_code = cli_batch_run(args, commands, &transport, arena);
-    else if (cli_names_resolve(args, &transport, arena, &err) != ATL_OK)
+    else if (cli_names_resolve(args, &transport, arena, &err) != ATL_OK ||
+             cli_compose_read(args, &transport, arena, &errors, &err) != ATL_OK)
         exit_code = cli_report_error(&err, &errors);
     else if (cli_runs_program(args) && !args->is_link)
         exit_code = cli_program_run(args, &transport, commands, arena);

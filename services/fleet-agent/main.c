@@ -1,6 +1,8 @@
 /* atoll-fleet-agent: answers one call about fleets, leads them, or does the job of one member. */
-/* Security of fleet-agent. Outside input: requests of users; the output of commands in guests. */
+/* Security of fleet-agent. Outside input: requests of users, with Compose files; the output of commands in
+ * guests. */
 #include "agent.h"
+#include "compose/apply.h"
 #include "desktop/desktop.h"
 #include "kubernetes/cluster.h"
 #include "pure/base/array.h"

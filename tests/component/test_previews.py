@@ -22,8 +22,9 @@ ID = 100
 Thing = tuple[Any, ...]
 METHODS = {row["method"].removeprefix("atoll.").replace(".v1", ""): row
            for row in json.loads(Path(BUILD, "gen/contract.json").read_text(encoding="utf-8"))}
-ELSEWHERE = {  # they need nodes that have joined, Ceph, or disks
+ELSEWHERE = {  # they need nodes that have joined, Ceph, disks, or a registry
     "cluster/test_kubernetes.py": "kubernetes.Clusters.Scale",
+    "component/test_compose.py": "compose.Projects.Apply",
     "component/test_ceph_node.py": "ceph.Osds.Destroy ceph.Pools.Destroy ceph.Pools.DestroyFileSystem",
     "component/test_disks.py": "disk.Disks.Wipe disk.Disks.RemoveFolder disk.Disks.RemoveGroup disk.Disks.RemoveThinPool "
                                "disk.Disks.RemovePool"}

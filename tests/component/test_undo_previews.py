@@ -32,6 +32,7 @@ EXCEPTIONS = {
     "kubernetes.Clusters.Scale": "the members go into the bin, but return from there as ordinary guests",
     "recovery.Plans.Delete recovery.Plans.Move recovery.Plans.MoveBack recovery.Plans.Recover":
         "they change two clusters, and the plan has its own way back",
+    "compose.Projects.Apply": "it needs a registry, so tests/component/test_compose.py takes its deletion back",
     "changes.Changes.UndoActions": "it is undone by its id, and not with all actions of its user",
 }
 EXCEPTED = set(" ".join(EXCEPTIONS).split())

@@ -26,7 +26,8 @@ REMARK = re.compile(r"\s{2,}|\s#")  # a remark after a command
 WRONG = 2  # atoll's exit code for a usage error
 PLACE = re.compile(r"\b[A-Z]{4,}\b")  # a placeholder such as ADDRESS
 SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43 + "\n"
-FILES = {"id_ed25519.pub": SSH_KEY, "id_ed25519": "key\n", "atoll.keyring": "[client.atoll]\n",
+FILES = {"compose.yaml": "services: {web: {image: nginx}}\n",
+         "id_ed25519.pub": SSH_KEY, "id_ed25519": "key\n", "atoll.keyring": "[client.atoll]\n",
          "token.txt": "root@pam!move=secret\n", "pve.tar.gz": "archive\n",
          "uri.txt": "otpauth://totp/a\n", "fullchain.pem": "chain\n", "privkey.pem": "key\n", "variables": "A=b\n",
          "key.txt": "key\n", "invitation.txt": "text\n"}  # the files that the examples name

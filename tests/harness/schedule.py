@@ -283,6 +283,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.transfer_networks": (*MOVE, "common/pure/config/cluster_options", COMPUTE + "replica/volumes.c"),
     "testbed.rbd": (STORAGE + "worker/", "services/storage-worker/", *MOVE),
     "testbed.reach": (SDN, "tests/life/reach_"),
+    "component.compose": ("services/fleet-agent/compose/", "services/fleet-agent/core/compose/", "proto/atoll/compose/",
+                          "services/cli/compose.c", "services/node-agent/system/paths.c"),
     "component.fleet_settings": ("services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                                  "proto/atoll/kubernetes/"),
     "component.fleet_updates": ("services/fleet-agent/", "proto/atoll/fleet/", "services/compute-agent/ct/rpc_sockets.c"),

@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/inventory.atl.h"
 #include "atoll/cluster/v1/cluster.atl.h"
+#include "atoll/compose/v1/compose.atl.h"
 #include "pure/base/number.h"
 #include "pure/base/text.h"
 
@@ -61,6 +62,9 @@ const struct cli_everyday cli_everyday_commands[] = {
      "Copies a guest or a template. Without --newid, the copy gets the next free id.", "clone web web2",
      "name"},
     {"migrate", "vm", "GUEST NODE", "Moves a guest to another node.", "migrate web n2", "target"},
+    {"apply", "compose", "FILE",
+     "Runs the services of a Compose file as containers, or changes them to match it.",
+     "apply compose.yaml --preview\napply compose.yaml", NULL},
     {"undo", "changes", "[ID]", "Takes back your last action, or one from 'atoll changes list'.",
      "undo --preview\nundo\nundo --user ci@pve!deploy --since 1h --yes", NULL},
     {0},
@@ -103,6 +107,11 @@ static bool is_guest_command(const struct cli_args *args)
 {
     return is_own_command(args) &&
            (strcmp(args->command->noun, "qemu") == 0 || strcmp(args->command->noun, "lxc") == 0);
+}
+
+bool cli_applies_compose(const struct cli_args *args)
+{
+    return is_own_command(args) && args->command->rpc == &atl_rpc_compose_v1_Projects_Apply;
 }
 
 bool cli_lists_backups(const struct cli_args *args)

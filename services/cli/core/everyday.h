@@ -20,6 +20,7 @@ const struct cli_everyday *cli_everyday_find(const char *word);
 
 const struct cli_command *cli_guest_list_command(struct atl_arena *arena);
 /* `atoll list` */
+bool cli_applies_compose(const struct cli_args *args);
 bool cli_lists_guests(const struct cli_args *args);
 /* `atoll backup list` and `atoll backup guest list`, which take a guest as their argument. */
 bool cli_lists_backups(const struct cli_args *args);

@@ -16,6 +16,7 @@ static const struct {
     {"certificate", "certificates of the nodes; ACME accounts and plugins"},
     {"changes", "who changed which setting, and when; undoing a change"},
     {"cluster", "nodes, resources and tasks of the whole cluster"},
+    {"compose", "containers for the services of a Compose file"},
     {"datastore", "backup stores of a node, their server and their sync jobs"},
     {"doctor", "check this node, also while its services are down (root on this node only)"},
     {"events", "follow the events of the cluster; keys of ZeroMQ subscribers"},

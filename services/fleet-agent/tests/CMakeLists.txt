@@ -2,3 +2,5 @@ atl_unit_test(test_fleet_simulation test_fleet_simulation.c LIBS fleet_agent_cor
 atl_unit_test(test_fleet_core test_fleet_core.c LIBS fleet_agent_core)
 atl_unit_test(test_kubernetes test_kubernetes.c LIBS fleet_agent_core)
 atl_fuzzer(fuzz_kubernetes fuzz_kubernetes.c LIBS fleet_agent_core)
+atl_unit_test(test_compose test_compose.c LIBS fleet_agent_core)
+atl_fuzzer(fuzz_compose fuzz_compose.c LIBS fleet_agent_core)

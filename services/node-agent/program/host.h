@@ -8,6 +8,7 @@
 #include "atoll/certificate/v1/certificate.atl.h"
 #include "atoll/cluster/v1/options.pb-c.h"
 #include "atoll/cluster/v1/proof.atl.h"
+#include "atoll/compose/v1/compose.atl.h"
 #include "atoll/node/v1/apt.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/host.atl.h"
@@ -19,6 +20,7 @@
 #include "pure/codec/codec.h"
 #include "service/oneshot.h"
 
+ATL_ONESHOT_DECLARE(compose_v1_Folders);
 ATL_ONESHOT_DECLARE(node_v1_NodeSettings);
 ATL_ONESHOT_DECLARE(node_v1_NodeServices);
 ATL_ONESHOT_DECLARE(node_v1_NodePackages);

@@ -2,9 +2,18 @@
 import { t } from '../texts/certificates';
 import { Hint, type InputProps } from './input';
 
-const FILE_MAX_BYTES = 65536;
+/** More than a request takes, so the server refuses a text that was cut. */
+const FILE_MAX_BYTES = 1 << 20;
 
-export function TextFile({ name, label, value, error, help, onChange }: InputProps) {
+export function TextFile({
+    name,
+    label,
+    value,
+    error,
+    help,
+    onChange,
+    rows = 5,
+}: InputProps & { rows?: number }) {
     const id = `text-${name}`;
     const read = (file?: File) => void file?.slice(0, FILE_MAX_BYTES).text().then(onChange);
     return (
@@ -13,7 +22,7 @@ export function TextFile({ name, label, value, error, help, onChange }: InputPro
             <textarea
                 id={id}
                 name={name}
-                rows={5}
+                rows={rows}
                 value={value}
                 spellcheck={false}
                 aria-describedby={`${id}-hint`}

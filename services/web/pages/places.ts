@@ -91,6 +91,7 @@ export const places: Place[] = [
     { path: '/guest/:vmid/:tab?', view: lazy(() => import('./guest/guest')) },
     { path: '/create/vm', view: lazy(() => import('./create/create')), title: () => t('createVm'), needs: ['POST /nodes/{node}/launch/qemu'] },
     { path: '/create/ct', view: lazy(() => import('./create/create-container')), title: () => t('createCt'), needs: ['POST /nodes/{node}/launch/lxc'] },
+    { path: '/create/compose', view: lazy(() => import('./create/create-compose')), title: () => t('createCompose'), needs: ['POST /nodes/{node}/launch/lxc'] },
     { path: '/create/import', view: lazy(() => import('./import/import')), title: () => t('importMachines'), needs: ['POST /nodes/{node}/qemu'] },
     { path: '/create/pve', view: lazy(() => import('./import/pve')), title: () => t('importPve'), needs: ['POST /cluster/import/pve'] },
     { path: '/pools/:pool/:tab?', view: lazy(() => import('./access/pool')) },

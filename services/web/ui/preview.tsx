@@ -50,6 +50,8 @@ export interface Previewed {
     hasOthers?: boolean;
     /** The question shows hundreds of lines, where others show a dozen. */
     isLong?: boolean;
+    /** A preview that fails refuses the call, with its error. */
+    needsPreview?: boolean;
 }
 
 function describe(item: PreviewItem, withId: boolean): string {
@@ -109,14 +111,14 @@ export function lacksPreview(error: unknown): boolean {
 }
 
 async function readQuestion(
-    { calls, name, hasOthers, isLong }: Previewed,
+    { calls, name, hasOthers, isLong, needsPreview }: Previewed,
     params: Params,
 ): Promise<Partial<Question>> {
     const previews: Preview[] = [];
     const failures = await runEach([...calls.entries()], CALLS_AT_ONCE, async ([index, call]) => {
         previews[index] = (await call({ ...params, preview: 1 })) as Preview;
     });
-    const isDenied = (error: unknown) => error instanceof ApiError && error.status === 403;
+    const isDenied = (error: unknown) => needsPreview || (error instanceof ApiError && error.status === 403);
     const errors = failures.map(({ error }) => error);
     const unknown = errors
         .filter((error) => !isDenied(error))

@@ -68,7 +68,10 @@ async function restoreFile(row: Entry) {
 function WaysBack({ row }: { row: Entry }) {
     if (!row.replaced)
         return (
-            <Button refusal={lacks(RESTORE, { ...row })} onClick={() => (row.type === 'file' ? restoreFile(row) : restore(row))}>
+            <Button
+                refusal={lacks(RESTORE, { ...row })}
+                onClick={() => (row.type === 'file' ? restoreFile(row) : restore(row))}
+            >
                 {t('restore')}
             </Button>
         );
