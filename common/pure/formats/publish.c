@@ -10,6 +10,8 @@
 
 #define PORT_SEPARATORS ",; \t"
 
+constexpr unsigned int TCP_LISTENS = 0x0a;
+constexpr unsigned int UDP_UNCONNECTED = 0x07;
 constexpr int ENTRY_MAX = 64;
 
 /* Reads a number from 1 to 65535, and advances *at. */
@@ -184,8 +186,6 @@ static bool read_listener_address(const char *hex, struct atl_port_span *span)
 void atl_listeners_read(const char *text, bool is_udp, struct atl_arena *arena,
                         struct atl_port_spans *listeners)
 {
-    constexpr unsigned int TCP_LISTENS = 0x0a;
-    constexpr unsigned int UDP_UNCONNECTED = 0x07;
     for (const char *at = text; *at != '\0'; at = atl_text_next_line(at)) {
         char line[128]; /* sscanf() measures its whole input */
         char hex[33];
