@@ -48,6 +48,7 @@ def main() -> int:
     env = NodeEnv()
     try:
         env.set_up_storage()
+        env.rest.put("/cluster/options", bin=3)
         client = Client(env.rest.host, env.rest.port, env.rest.context, env.token)
         client.wait(env.name, client.call("POST", env.path("qemu"), vmid=100, cores=1, scsi0="local:1"))
         measure(env, client, "new node")
