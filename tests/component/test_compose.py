@@ -129,8 +129,7 @@ class Compose(ApplicationCase):
 
     def test_a_tenant_stays_within_the_pool_and_off_the_node(self) -> None:
         def apply(name: str, *lines: str, **more: Any) -> str:
-            text = "services:
-" + idle_service(name, *lines)
+            text = "services:\n" + idle_service(name, *lines)
             upid = tenant.post("/cluster/compose", name=name, file=text, memory=64, **{"disk-size": 1}, **more)
             return finish_task(self.rest, upid)
 
