@@ -340,7 +340,7 @@ class Step:
         return {"targetstorage" if self.is_vm else "target-storage": other}
 
     def has_job(self) -> bool:
-        return any(job["guest"] == self.life.vmid for job in self.world.rest(self.life).get("/cluster/replication"))
+        return self.world.has_job(self.life)
 
     def wait_for_job(self, life: Life, target: str | None = None) -> dict[str, Any]:
         def read_idle() -> dict[str, Any] | None:

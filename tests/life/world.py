@@ -107,17 +107,27 @@ class World:
     def snapshot_names(self, life: Life) -> set[str]:
         return {row["name"] for row in self.rest(life).get(self.path(life, "snapshot"))} - {"current"}
 
+    def has_job(self, life: Life) -> bool:
+        return any(job["guest"] == life.vmid for job in self.rest(life).get("/cluster/replication"))
+
     def state(self, life: Life) -> str:
+        """A replication job runs by itself after a change of the disks, and pauses a VM with an I/O thread for a moment."""
+        def read() -> str:
+            status = self.rest(life).get(self.path(life, "status/current"))
+            return str(status.get("qmpstatus", status["status"])) if status["status"] == "running" else "stopped"
+
+        def read_unpaused() -> str | None:
+            return state if (state := read()) != "paused" else None
+
         if self.settings(life).get("lock") == "suspended":
             return "hibernated"
-        status = self.rest(life).get(self.path(life, "status/current"))
-        return status.get("qmpstatus", status["status"]) if status["status"] == "running" else "stopped"
+        return wait_for_api("the end of the job's pause", LIMIT_S, read_unpaused, 0.05) if self.has_job(life) else read()
 
     def orphans(self, life: Life) -> list[str]:
         """Returns the volumes with the guest's id that nothing names."""
         texts = [self.settings(life), self.rest(life).get(self.path(life, "pending")),
                  *(self.rest(life).get(self.path(life, f"snapshot/{name}/config")) for name in self.snapshot_names(life))]
-        has_job = any(job["guest"] == life.vmid for job in self.rest(life).get("/cluster/replication"))
+        has_job = self.has_job(life)
         found = []
         for node in [life.node] if self.is_shared or has_job else self.NODES:
             for storage in STORAGES:
