@@ -118,7 +118,7 @@ class Reference(unittest.TestCase):
         privileges, roles = c_tables.read_roles(ROLES)
         self.assertEqual((roles["Administrator"], roles["NoAccess"]), (privileges, []))
         self.assertEqual(roles["PVETemplateUser"], ["VM.Audit", "VM.Clone"])
-        self.assertEqual(roles["PVEVMAdmin"], [name for name in privileges if name.startswith("VM.")])
+        self.assertEqual(roles["PVEVMAdmin"], [name for name in privileges if name.startswith("VM.") and name != "VM.Exec"])
 
     def test_a_safer_default_needs_its_test(self) -> None:
         own = "tools/manual/tests/test_manual.py"
